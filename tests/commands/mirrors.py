@@ -19,6 +19,7 @@ def run(t):
     with t.case("mirror check explains a path, fails for a name that is taken, and ends with the command that creates the link"):
         assert "ringlog.mirror.config.dir" in new.refused("mirror check --source kafka --source-config ./old.properties", code=2)
         new.text("topic create payments")
+        new.produce("payments", 0, 1)
         code, out, _ = new.run(f"mirror check --source PLAINTEXT://{source.bootstrap}")
         assert code == 1 and "problem of topic payments: name_taken" in out and "to do: " in out, (code, out)
         new.text("topic delete payments")

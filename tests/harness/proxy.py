@@ -1,6 +1,7 @@
-"""A proxy between clients and a broker that loses a response, breaks connections or rejects them at a chosen moment."""
+"""A proxy between clients and a broker that loses or changes a response, breaks connections or rejects them at a chosen moment."""
 
 import contextlib
+import functools
 import socket
 import struct
 import threading
@@ -11,8 +12,9 @@ ANY_PORT = ("127.0.0.1", 0)
 class Proxy:
     """Forwards whole frames. If the broker's `advertised.listeners` names the proxy, clients reach the broker only through it."""
 
-    def __init__(self, target):
-        self.target = target
+    def __init__(self, target, edit=None):
+        """`edit` gets the API key and the frames of a request and its response. It may return another response."""
+        self.target, self.edit = target, edit
         self.listener = socket.create_server(ANY_PORT)
         self.bootstrap = f"127.0.0.1:{self.listener.getsockname()[1]}"
         self._links = []
@@ -74,6 +76,7 @@ class Link:
         self.proxy, self.client = proxy, client
         self.broker = socket.create_connection(proxy.target)
         self.lost = {}  # by correlation id: the action that replaces the response
+        self.asked = {}  # by correlation id: the proxy's `edit`, with its first arguments
         for passes in [self._requests, self._answers]:
             threading.Thread(target=self._run, args=[passes], daemon=True).start()
 
@@ -88,6 +91,8 @@ class Link:
             meanwhile = self.proxy.take_lost(api_key)
             if meanwhile:
                 self.lost[correlation_id] = meanwhile
+            if edit := self.proxy.edit:
+                self.asked[frame[8:12]] = functools.partial(edit, api_key, frame)
             self.broker.sendall(frame)
 
     def _answers(self):
@@ -96,6 +101,8 @@ class Link:
             if meanwhile:
                 meanwhile()
                 return
+            if edit := self.asked.pop(frame[4:8], None):
+                frame = edit(frame) or frame
             self.client.sendall(frame)
 
     def close(self):

@@ -14,6 +14,28 @@ pub struct MirrorSelection {
 
 impl MirrorSelection {
     pub fn has_topic(&self, name: &str) -> bool {
+        self.matches(name) && !self.is_of_unnamed_vendor(name)
+    }
+
+    /// Whether the topic is left out only because it belongs to the source's vendor.
+    pub fn skips_vendor_topic(&self, name: &str) -> bool {
+        self.is_of_unnamed_vendor(name) && self.matches(name)
+    }
+
+    /// A pattern names a vendor's topic if it matches, and spells out the vendor's prefix. So `.*` names none.
+    fn is_of_unnamed_vendor(&self, name: &str) -> bool {
+        let prefix = VENDOR_PREFIXES
+            .into_iter()
+            .find(|prefix| name.starts_with(prefix));
+        prefix
+            .filter(|_| !name.starts_with(KSQL_PREFIX))
+            .is_some_and(|prefix| {
+                let mut matching = self.topics.matches(name).into_iter();
+                !matching.any(|at| self.topics.patterns()[at].replace('\\', "").contains(prefix))
+            })
+    }
+
+    fn matches(&self, name: &str) -> bool {
         !INTERNAL_TOPICS.contains(&name)
             && (self.topics.is_empty() || self.topics.is_match(name))
             && !self.excluded_topics.is_match(name)
@@ -69,6 +91,20 @@ const INTERNAL_TOPICS: [&str; 6] = [
     "__share_group_state",
     "__transaction_state",
 ];
+/// The source's brokers and their monitors write these topics for as long as they run, so a promotion would never end.
+const VENDOR_PREFIXES: [&str; 9] = [
+    "__CruiseControlMetrics",
+    "__KafkaCruiseControl",
+    "__amazon_msk_canary",
+    "__confluent.support",
+    "__strimzi",
+    "_confluent",
+    "_redpanda.",
+    "confluent-audit-log-events",
+    "strimzi.cruisecontrol",
+];
+/// These topics hold the queries and the state of a user's application.
+const KSQL_PREFIX: &str = "_confluent-ksql-";
 /// Guesses. The controller compiles the patterns, and decides nothing else meanwhile.
 const PATTERNS_MAX: usize = 1_000;
 const PATTERN_BYTES_MAX: usize = 1_000;
@@ -96,6 +132,26 @@ mod tests {
             assert!(all.has_topic("_schemas") && all.has_topic("__mine") && all.has_group("g"));
             assert!(!all.has_topic("__consumer_offsets") && !all.has_topic("__ringlog_audit"));
         }
+    }
+
+    /// Breaks in production: a promotion waits for ever for the source's own metrics, or ksqlDB and Connect lose their state.
+    #[test]
+    fn topics_of_vendors_are_selected_only_by_name() {
+        for all in [selection(&[], &[]).unwrap(), selection(&[".*"], &[]).unwrap()] {
+            assert!(!all.has_topic("_confluent-metrics") && all.skips_vendor_topic("__amazon_msk_canary"));
+            assert!(
+                all.has_topic("_confluent-ksql-a_command_topic")
+                    && all.has_topic("__amazon_msk_connect_offsets_a")
+            );
+        }
+        let named = selection(&[".*", "_confluent-metrics", r"strimzi\.cruisecontrol\..*"], &[]).unwrap();
+        assert!(named.has_topic("_confluent-metrics") && named.has_topic("strimzi.cruisecontrol.metrics"));
+        assert!(!named.has_topic("_confluent-command"));
+        assert!(
+            !selection(&["a"], &[])
+                .unwrap()
+                .skips_vendor_topic("_confluent-command")
+        );
     }
 
     /// Breaks in production: `--topic orders` also copies `orders-test`.

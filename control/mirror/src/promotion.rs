@@ -37,6 +37,8 @@ pub struct Look<'a> {
     pub ended: Instant,
     pub mirrors: &'a [ObservedMirror],
     pub source: Result<&'a SourceEnds, &'a Problem>,
+    /// The link is closed, and has no other mirror that copies.
+    pub ends_link: bool,
     /// As they were when the look began.
     pub rounds: &'a Rounds,
 }
@@ -46,6 +48,8 @@ pub struct Look<'a> {
 pub struct Rounds {
     /// By topic: a round that has given it the source's configs and partitions.
     pub configs: BTreeMap<String, Instant>,
+    /// That round has found a topic of the source that the link selects, and that has no mirror.
+    pub leaves_topics_behind: bool,
     /// With any result. An ACL that cannot be copied is a problem of the link, and loses no record.
     pub access: Option<Instant>,
     /// A round that has copied all offsets, except those of the topics in `lacking_offsets`.
@@ -94,6 +98,11 @@ impl Promotion {
                 reasons,
                 starts_rounds,
             },
+            // Its producers would create such a topic here, and use the source's offsets again.
+            None if look.ends_link && look.rounds.leaves_topics_behind => Step::Wait {
+                reasons: vec![LEFT_BEHIND.to_owned(); look.mirrors.len()],
+                starts_rounds,
+            },
             None => Step::Complete(judged.into_iter().flatten().collect()),
         }
     }
@@ -105,23 +114,15 @@ impl Promotion {
         mirror: &ObservedMirror,
     ) -> Result<Vec<(LeaderEpoch, Offset)>, String> {
         let earlier = self.still.remove(&mirror.id);
-        let logs = source_logs(look, mirror)?;
+        let logs = source_logs(look.source.map_err(ToString::to_string)?, mirror)?;
         let (_, since) = self.still.entry(mirror.id).or_insert(match earlier {
             Some(earlier) if earlier.0 == logs.ends => earlier,
             _ => (logs.ends.clone(), look.ended),
         });
         let is_still = look.began.saturating_since(*since) >= STILL;
         // What needs the operator comes first: waiting does not end it.
-        for partition in &mirror.partitions {
-            if let Some(problem) = partition
-                .problem()
-                .filter(|one| one.kind != ProblemKind::Throttled)
-            {
-                return Err(format!(
-                    "Partition {} is not being copied. {problem}",
-                    partition.index
-                ));
-            }
+        if let Some(reason) = copy_problem(mirror) {
+            return Err(reason);
         }
         if !is_still {
             return Err(format!(
@@ -137,9 +138,25 @@ impl Promotion {
     }
 }
 
+/// Why a partition of the mirror does not advance.
+pub(crate) fn copy_problem(mirror: &ObservedMirror) -> Option<String> {
+    mirror.partitions.iter().find_map(|partition| {
+        let problem = partition
+            .problem()
+            .filter(|one| one.kind != ProblemKind::Throttled)?;
+        Some(format!(
+            "Partition {} is not being copied. {problem}",
+            partition.index
+        ))
+    })
+}
+
 /// The logs that the mirror copies, if all their ends are known.
-fn source_logs<'a>(look: &Look<'a>, mirror: &ObservedMirror) -> Result<&'a SourceLogs, String> {
-    let logs = match look.source.map_err(ToString::to_string)?.get(&mirror.name) {
+pub(crate) fn source_logs<'a>(
+    source: &'a SourceEnds,
+    mirror: &ObservedMirror,
+) -> Result<&'a SourceLogs, String> {
+    let logs = match source.get(&mirror.name) {
         Some(Ok(logs)) if logs.are_source_of(&mirror.mark) => logs,
         Some(Ok(_)) => {
             return Err(format!(
@@ -166,7 +183,7 @@ fn source_logs<'a>(look: &Look<'a>, mirror: &ObservedMirror) -> Result<&'a Sourc
 
 /// The mirror must end exactly where the source ends, even if the source's last offsets have no record. Groups have committed that
 /// end, and would skip new records below it.
-fn level_end(
+pub(crate) fn level_end(
     partition: &ObservedPartition,
     source_end: Offset,
     stable_end: Offset,
@@ -246,6 +263,8 @@ fn missing_copies(look: &Look<'_>, since: Instant) -> Option<Vec<String>> {
     Some(look.mirrors.iter().map(reason).collect())
 }
 
+const LEFT_BEHIND: &str =
+    "The topic is ready, but the link selects topics of the source that have no mirror.";
 const WITHOUT_SOURCE: &str =
     "`ringlog mirror failover` makes the mirror writable with the records that it has.";
 
@@ -274,6 +293,7 @@ mod tests {
         mirrors: Vec<ObservedMirror>,
         source: SourceEnds,
         rounds: Rounds,
+        ends_link: bool,
     }
 
     impl Run {
@@ -287,6 +307,7 @@ mod tests {
                 mirrors: names.iter().map(mirror).collect(),
                 source: names.iter().map(source).collect(),
                 rounds: Rounds::default(),
+                ends_link: true,
             }
         }
 
@@ -302,6 +323,7 @@ mod tests {
                 ended: self.now,
                 mirrors: &self.mirrors,
                 source: Ok(&self.source),
+                ends_link: self.ends_link,
                 rounds: &self.rounds,
             })
         }
@@ -311,7 +333,7 @@ mod tests {
                 configs: self.source.keys().map(|name| (name.clone(), self.now)).collect(),
                 access: Some(self.now),
                 groups: Some(self.now),
-                lacking_offsets: self.rounds.lacking_offsets.clone(),
+                ..self.rounds.clone()
             };
         }
 
@@ -365,6 +387,16 @@ mod tests {
         run.copy();
         let ends = vec![(EPOCH, Offset(10)), (EPOCH, Offset(20))];
         assert_eq!(run.look(), Step::Complete(vec![ends]));
+    }
+
+    /// Breaks in production: the promotion of the whole link succeeds, and a topic's producers start again at offset 0.
+    #[test]
+    fn the_whole_link_waits_for_topics_without_a_mirror() {
+        let mut run = Run::of(&["a"]);
+        run.rounds.leaves_topics_behind = true;
+        assert_waits(&run.finish(), 0, "have no mirror");
+        run.ends_link = false;
+        assert!(matches!(run.look(), Step::Complete(_)));
     }
 
     /// Breaks in production: a producer writes during the last copies, and its next burst is lost.

@@ -3,7 +3,7 @@
 use config::{ConfigView, Detail, Owner};
 
 use crate::topics::SourceConfig;
-use crate::{Omission, listed};
+use crate::{Omission, listed, setting_differences};
 
 /// `None`: the source has not told, because the link's principal may not ask or the source lacks the API.
 #[derive(Debug, Default)]
@@ -59,7 +59,7 @@ impl Leftovers {
             self.scram_users
                 .as_ref()
                 .map(|users| users.iter().map(String::as_str).collect()),
-            "No API exports them. Set them here with `ringlog user create`.",
+            "No API exports them. `ringlog user import PATH` reads their keys from the source's metadata directory or a ZooKeeper export.",
         );
         let ids = self.transactional_ids.as_deref();
         add(
@@ -86,6 +86,20 @@ impl Leftovers {
         };
         let reason = "No API imports them. Their owners create new ones here with `ringlog token create`.";
         omissions.extend(tokens.map(|what| Omission::of_link(what, reason)));
+        match &self.broker_configs {
+            Some(source) => omissions.extend(setting_differences(source, view).into_iter().map(
+                |(name, difference)| {
+                    Omission::of_link(
+                        format!("the broker setting {name}"),
+                        format!("{difference} Set it here if clients rely on it."),
+                    )
+                },
+            )),
+            None => omissions.push(Omission::of_link(
+                format!("broker settings that clients rely on, {NOT_SHOWN}"),
+                "To compare them, allow the link's principal DESCRIBE_CONFIGS on the source's cluster.",
+            )),
+        }
         if self.may_have_acls {
             omissions.extend(self.authorization(view));
         }
@@ -169,7 +183,7 @@ mod tests {
     fn only_what_is_present_or_unknown_is_listed() {
         assert_eq!(subjects(&plain()), Vec::<String>::new());
         let unknown = subjects(&Leftovers::default());
-        assert!(unknown.len() == 4 && unknown.iter().all(|what| what.ends_with(NOT_SHOWN)));
+        assert!(unknown.len() == 5 && unknown.iter().all(|what| what.ends_with(NOT_SHOWN)));
         let busy = Leftovers {
             scram_users: Some(vec!["alice".to_owned()]),
             transactional_ids: Some(vec![("a".to_owned(), false), ("b".to_owned(), true)]),

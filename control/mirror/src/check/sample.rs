@@ -7,6 +7,9 @@ use types::{Offset, PartitionId};
 
 use crate::{Problem, ProblemKind};
 
+/// The oldest Fetch that a link uses: the first version with zstd. It came with Kafka 2.1, as did the epochs of consumers.
+pub const FETCH_VERSION_MIN: i16 = 10;
+
 #[derive(Debug, Default)]
 pub struct RecordSample {
     by_topic: BTreeMap<String, Density>,

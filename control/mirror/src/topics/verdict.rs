@@ -56,7 +56,7 @@ pub fn judge(
     };
     let is_own = |mark: &&MirrorTopic| mark.link == link.name && mark.link_id == link.id;
     let Some(mark) = local.mark.as_ref().filter(is_own) else {
-        return match is_selected && !link.is_closed {
+        return match is_selected {
             true => Verdict::Taken,
             false => Verdict::Ignore,
         };
@@ -226,6 +226,7 @@ mod tests {
             phase,
             generation: 0,
             created_ms: 0,
+            is_in_rollback: false,
             own_producer_ids_below: ProducerId(0),
         };
         Shape {

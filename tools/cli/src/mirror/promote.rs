@@ -5,13 +5,13 @@ use std::time::Duration;
 use clap::Args;
 use mirror::{LinkStatus, State};
 use operations::duration::parse_interval;
-use operations::mirror::{CancelPromotion, Transition, findings};
-use operations::{Always, listed};
+use operations::mirror::{CancelPromotion, RehearsePromotion, Transition, findings};
+use operations::{Always, Error, listed};
 use serde_json::json;
 
 use super::{show, wait};
 use crate::confirm::Confirm;
-use crate::output::{Style, View};
+use crate::output::{Style, View, number};
 use crate::request::request;
 use crate::target::Target;
 use crate::{CliError, output};
@@ -23,6 +23,9 @@ pub struct Promote {
     /// Only this topic; can be repeated. By default the whole link, which then takes no new topics.
     #[arg(long = "topic", value_name = "TOPIC")]
     topics: Vec<String>,
+    /// Only list what would block the promotion or be left behind. The exit code is 1 if something would block it.
+    #[arg(long, conflicts_with_all = ["no_wait", "timeout", "cancel"])]
+    dry_run: bool,
     /// Return when the promotion has begun.
     #[arg(long, conflicts_with = "timeout")]
     no_wait: bool,
@@ -56,6 +59,9 @@ request!(Failover => mirror::Failover { link, topics });
 
 impl Promote {
     pub fn run(self) -> Result<(), CliError> {
+        if self.dry_run {
+            return self.rehearse();
+        }
         if self.cancel {
             return self.target.show(&self.cancellation(), |()| {
                 format!("cancelled the promotion of link {}", self.link)
@@ -95,6 +101,36 @@ impl Promote {
         }
         print(&self.target, "promoted", &transition, &status);
         Ok(())
+    }
+
+    fn rehearse(&self) -> Result<(), CliError> {
+        let answer = self.target.ask(&RehearsePromotion {
+            link: self.link.clone(),
+            topics: self.topics.clone(),
+            dry_run: Always,
+        })?;
+        let report = &answer.value;
+        show::print(&self.target, &answer.json, |view| {
+            let topics = listed("topic", &report.topics);
+            let (style, line) = match (report.topics.is_empty(), report.blockers.is_empty()) {
+                (true, _) => (
+                    Style::Plain,
+                    format!("link {} has no topic to promote", report.link),
+                ),
+                (false, true) => (Style::Good, format!("{topics} can be promoted now")),
+                (false, false) => (Style::Bad, format!("{topics} cannot be promoted yet")),
+            };
+            view.line(&[(style, &line)]);
+            show::findings(view, &findings::of_rehearsal(report));
+        });
+        match report.blockers.len() {
+            0 => Ok(()),
+            count => Err(Error::Mirror(format!(
+                "the dry run has found {}",
+                number::counted(count, "blocker")
+            ))
+            .into()),
+        }
     }
 
     fn cancellation(&self) -> CancelPromotion {

@@ -5,7 +5,10 @@
 use std::collections::BTreeMap;
 
 use client::problem_name;
-use mirror::{CheckReport, LinkStatus, Omission, Problem, ProblemKind, TopicProblem, TopicStatus};
+use mirror::{
+    CheckReport, Concern, ConcernKind, LinkStatus, Omission, Problem, ProblemKind, Rehearsal, TopicProblem,
+    TopicStatus,
+};
 use types::LeanSort;
 
 use super::text::{self, capped};
@@ -97,6 +100,61 @@ pub fn of_check(report: &CheckReport) -> Vec<Finding> {
     found
 }
 
+/// A paragraph for each kind, the blockers first.
+pub fn of_rehearsal(report: &Rehearsal) -> Vec<Finding> {
+    let line = |concern: &Concern| match concern.detail.is_empty() {
+        true => concern.name.clone(),
+        false => format!("{}: {}", concern.name, concern.detail),
+    };
+    let mut found = Vec::new();
+    for (style, label, concerns) in [
+        (Style::Bad, "blocker", &report.blockers),
+        (Style::Warning, "warning", &report.warnings),
+    ] {
+        for kind in grouped(concerns.iter().map(|concern| (concern.kind, None))).into_keys() {
+            let (title, remedy) = title_and_remedy(kind);
+            let lines = concerns.iter().filter(|concern| concern.kind == kind).map(line);
+            found.push(Finding {
+                remedy: remedy.map(str::to_owned),
+                ..Finding::new(style, format!("{label}: {title}"), lines)
+            });
+        }
+    }
+    found
+}
+
+fn title_and_remedy(kind: ConcernKind) -> (&'static str, Option<&'static str>) {
+    match kind {
+        ConcernKind::ActiveProducer => (
+            "active producers on the source",
+            Some("Stop them just before the promotion."),
+        ),
+        ConcernKind::OpenTransaction => (
+            "open transactions on the source",
+            Some("Commit or abort them there."),
+        ),
+        ConcernKind::NotCopied => ("topics that are not copied completely", None),
+        ConcernKind::TopicLeftBehind => ("selected topics that have no mirror", None),
+        ConcernKind::DeniedGroup => (
+            "groups whose offsets the link may not read",
+            Some("On the source, allow the link's principal DESCRIBE on them."),
+        ),
+        ConcernKind::GroupLeftBehind => (
+            "groups whose offsets are not copied",
+            Some("If they move, set their offsets with `ringlog group reset-offsets`."),
+        ),
+        ConcernKind::MissingUser => (
+            "SCRAM users that this cluster lacks",
+            Some("Copy their keys with `ringlog user import PATH`."),
+        ),
+        ConcernKind::BrokerSetting => (
+            "broker settings that differ",
+            Some("Set those here that clients rely on."),
+        ),
+        ConcernKind::Other => ("problems of the link", None),
+    }
+}
+
 /// What a failover of the read-only topics in `status` would lose.
 pub fn loss(status: &LinkStatus) -> Finding {
     let mut mirrors = Vec::from_iter(status.topics.iter().filter(|topic| topic.phase.is_read_only()));
@@ -131,12 +189,17 @@ pub fn of_failover(topics: &[TopicStatus]) -> Vec<Finding> {
         let all = report.aborted.iter();
         all.map(move |(partition, producer)| format!("{topic}-{partition}: producer {producer}"))
     });
-    let clamps = reports().flat_map(|(_, report)| &report.clamps).map(|clamp| {
-        format!(
-            "group {}, {}-{}: from offset {} to {}",
-            clamp.group, clamp.topic, clamp.partition, clamp.from, clamp.to
-        )
-    });
+    let clamps = |has_members: bool| {
+        reports()
+            .flat_map(|(_, report)| &report.clamps)
+            .filter(move |clamp| clamp.has_members == has_members)
+            .map(|clamp| {
+                format!(
+                    "group {}, {}-{}: from offset {} to {}",
+                    clamp.group, clamp.topic, clamp.partition, clamp.from, clamp.to
+                )
+            })
+    };
     let offline = reports()
         .flat_map(|(topic, report)| report.offline.iter().map(move |index| format!("{topic}-{index}")));
     let unlisted = reports().filter(|(_, report)| report.unlisted_count > 0);
@@ -145,8 +208,10 @@ pub fn of_failover(topics: &[TopicStatus]) -> Vec<Finding> {
         Finding::new(Style::Warning, "the failover has aborted open transactions", aborted).advising(
             "Such a transaction may be committed in other partitions. Let Kafka Streams applications rebuild their state.",
         ),
-        Finding::new(Style::Warning, "the failover has moved offsets of groups back to the end of the mirror", clamps)
-            .advising("These groups have processed records that this cluster lacks. New records get the same offsets."),
+        Finding::new(Style::Warning, "the failover has moved offsets of groups back", clamps(false))
+            .advising("These groups have read or written records that this cluster may lack, so they repeat that work."),
+        Finding::new(Style::Warning, "groups that were already running here, and may skip records", clamps(true))
+            .advising("Unless their consumers have continued at the second offset, stop them and use `ringlog group reset-offsets`."),
         Finding::new(Style::Warning, "partitions without a leader at the failover, whose groups kept their offsets", offline)
             .advising("When they have leaders again, look for offsets beyond their ends with `ringlog group describe --all`."),
         Finding::new(Style::Plain, "further changes of the failover, which only the controller's log lists", unlisted),
@@ -318,6 +383,7 @@ mod tests {
             partition: PartitionId(1),
             from: Offset(12),
             to: Offset(10),
+            has_members: false,
         };
         let promoted = TopicStatus {
             phase: PROMOTED,

@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use client::{Cluster, is_lasting_stop};
+use client::{AskError, Cluster, is_lasting_stop};
 use config::MirrorPhase;
-use mirror::{LinkStatus, MirrorRequest, Problem, ProblemKind, State, TopicStatus};
+use mirror::{
+    LinkStatus, MirrorRequest, MirrorResponse, Problem, ProblemKind, Rehearsal, State, TopicStatus,
+};
 use serde_json::{Value, json};
 
 use super::Status;
-use super::ask::change;
+use super::ask::{ask, change};
 use super::findings::{self, Finding};
 use crate::{Always, Answer, Context, Error, OPERAND, listed, request};
 
@@ -18,6 +20,14 @@ request! {
         /// Empty: the whole link.
         topics: Vec<String> => "topic",
         no_wait: Always => "no-wait",
+    }
+}
+
+request! {
+    pub struct RehearsePromotion: "mirror promote" -> Rehearsal {
+        link: String => OPERAND,
+        topics: Vec<String> => "topic",
+        dry_run: Always => "dry-run",
     }
 }
 
@@ -66,7 +76,7 @@ impl Promote {
         }
         let transition = Transition::of(&status, &self.topics);
         if let Some(subject) = transition.subject(&status) {
-            // Among them are topics of the source that have not become mirrors, and so stay behind.
+            // Among them are topics of the source that have not become mirrors, for which the broker refuses a whole link.
             for line in findings::of_wait(&status).iter().flat_map(Finding::lines) {
                 (context.report)(&line);
             }
@@ -78,6 +88,19 @@ impl Promote {
         let (link, topics) = (self.link.clone(), self.topics.clone());
         change(context, &MirrorRequest::Promote { link, topics }).await?;
         Ok(Answer::new(transition.to_json(State::Promoting), transition))
+    }
+}
+
+impl RehearsePromotion {
+    async fn ask(&self, cluster: &Cluster) -> Result<Answer<Rehearsal>, Error> {
+        let (link, topics) = (self.link.clone(), self.topics.clone());
+        match ask(cluster, &MirrorRequest::Rehearse { link, topics }).await? {
+            MirrorResponse::Rehearsal(report) => Ok(Answer::new(json!(report), *report)),
+            _ => Err(Error::Ask(AskError::Incomplete {
+                what: "mirror",
+                lacks: "the report".to_owned(),
+            })),
+        }
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use client::{Cluster, Topic};
 use config::{MirrorLink, REMOTE_STORAGE_ENABLE};
-use futures_util::future::{join4, join5};
+use futures_util::future::{join, join4, join5};
 use metadata::image::ClusterImage;
 use mirror::access::AclScope;
 use mirror::topics::SCHEMAS;
@@ -21,14 +21,14 @@ use super::access::read_acls;
 use super::plan::{Change, Plan, with_view};
 use super::sizes::{LocalState, Sizes};
 use super::survey::survey;
-use super::{AccessOutcome, ConfigRefresh, SourceTopics, leftovers, quotas, sample};
+use super::{AccessOutcome, ConfigRefresh, SourceTopics, leftovers, probe, quotas, sample};
 use crate::mirror::local;
 
 /// For all questions to the source together. The read of records and the questions to this cluster follow, and end within 20 s.
-const QUESTIONS_TIMEOUT: Duration = Duration::from_secs(15);
+pub(super) const QUESTIONS_TIMEOUT: Duration = Duration::from_secs(15);
 const LOCAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// A guess: DescribeLogDirs takes about 25 bytes for each replica, and a fetch may bring one large batch.
-const RESPONSE_BYTES_MAX: usize = 128 << 20;
+pub(super) const RESPONSE_BYTES_MAX: usize = 128 << 20;
 
 /// Fails only if the source does not list its topics. All other findings are in the report.
 pub async fn check(
@@ -53,15 +53,21 @@ pub async fn check(
     // A broker answers the requests of one connection in order, so the slow questions get connections of their own.
     let [for_configs, for_sizes, for_records] =
         [(); 3].map(|()| source.beside(source.timeout(), RESPONSE_BYTES_MAX));
-    let (mut report, configs, unreadable, usage, ranges) = join5(
-        Box::pin(check_settings(node, &image, link, source, &topics, deadline)),
-        until(deadline, plan.read_configs(&for_configs)),
+    let ((mut report, unusable), configs, unreadable, usage, ranges) = join5(
+        join(
+            Box::pin(check_settings(node, &image, link, source, &topics, deadline)),
+            Box::pin(probe::brokers(node, link, source, &topics, deadline)),
+        ),
+        until(deadline, plan.read_configs(main, node, &for_configs)),
         until(deadline, source.unreadable_topics()),
         until(deadline, for_sizes.usage()),
         Box::pin(sample::ranges(&for_records, &topics, deadline)),
     )
     .await;
     let (changes, mut outcome) = (plan.changes, plan.outcome);
+    for problem in unusable {
+        outcome.report(None, problem);
+    }
     if configs.is_none() {
         outcome.report(None, too_slow("configs"));
     }
@@ -249,7 +255,7 @@ fn add_topics(
     }
 }
 
-fn too_slow(what: &str) -> Problem {
+pub(super) fn too_slow(what: &str) -> Problem {
     Problem::new(
         ProblemKind::Unreachable,
         format!(

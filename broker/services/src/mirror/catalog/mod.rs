@@ -3,11 +3,14 @@
 //! The rules are `mirror::topics`, `mirror::access` and `mirror::CheckReport`. No function here keeps state between two passes.
 
 mod access;
+mod adoption;
 mod check;
 mod leftovers;
 mod outcome;
 mod plan;
+mod probe;
 mod quotas;
+mod rehearsal;
 mod rejection;
 mod sample;
 mod sizes;
@@ -15,7 +18,9 @@ mod survey;
 mod topics;
 
 pub use access::sync_access;
+pub use adoption::lift_fences;
 pub use check::check;
 pub use outcome::{AccessOutcome, TopicsOutcome};
+pub use rehearsal::rehearse;
 pub use survey::{SourceTopics, survey};
 pub use topics::{ConfigRefresh, sync_topics};

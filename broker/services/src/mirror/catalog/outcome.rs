@@ -5,15 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use client::AskError;
 use mirror::{Omission, Problem, TopicProblem, summarize_omissions, summarize_problems};
 use net::client::ClientError;
-use types::ErrorCode;
+use types::{ErrorCode, LeanCollect};
 
 use crate::mirror::source::problem_of;
 
 /// The result of [`super::sync_topics`].
 #[derive(Debug, Default)]
 pub struct TopicsOutcome {
-    /// Each topic that can become a mirror is one, and each change has been made. A taken name or a missing source does not count.
+    /// Each selected topic has a mirror, and each change has been made. A mirror without a source does not count.
     pub is_complete: bool,
+    /// The selected topics of the source that had no mirror when the pass began.
+    pub unmirrored: BTreeSet<String>,
     /// The mirrors whose configs this pass has read, and which now have the source's configs and partitions.
     pub current: BTreeSet<String>,
     /// A request to the source has failed as a whole, so the caller connects anew.
@@ -61,6 +63,17 @@ impl TopicsOutcome {
             })
         });
         summarize_problems(self.problems.iter().cloned().chain(of_configs))
+    }
+
+    /// One problem of each topic.
+    pub(super) fn problems_by_topic(&self) -> BTreeMap<&str, &Problem> {
+        let of_configs = self.findings.iter();
+        let of_configs =
+            of_configs.filter_map(|(name, found)| Some((name.as_str(), found.as_ref()?.problem.as_ref()?)));
+        let others = self.problems.iter();
+        of_configs
+            .chain(others.filter_map(|found| Some((found.topic.as_deref()?, &found.problem))))
+            .lean_collect()
     }
 
     /// Only the first topics that share an omission are listed.

@@ -1,19 +1,24 @@
 //! Compares the source's topics with this cluster's, and lists the changes. It changes nothing, so `check` uses it, too.
 
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::sync::Arc;
+
 use client::{AskError, Cluster, ConfigEntry, ConfigSource, Topic};
 use config::{
-    ConfigView, MIRROR, MirrorLink, MirrorTopic, Overrides, REMOTE_STORAGE_ENABLE, is_local_to_mirror,
-    is_losing_lead,
+    ConfigView, MIRROR, MirrorLink, MirrorPhase, MirrorTopic, Overrides, REMOTE_STORAGE_ENABLE,
+    is_local_to_mirror, is_losing_lead,
 };
 use futures_util::{StreamExt, stream};
-use metadata::controller::{SYNC_PARTITIONS_MAX, SourceTopic, mirror_mark, mirror_topics};
+use metadata::controller::{SYNC_PARTITIONS_MAX, SourceTopic, mirror_fence, mirror_mark, mirror_topics};
 use metadata::image::{ClusterImage, ConfigResource, ResourceKind};
 use mirror::topics::{self as rules, ConfigRules, SCHEMAS, Shape, SourceConfig, Taken, Target, Verdict};
 use mirror::{Omission, Problem, ProblemKind};
 use node::Node;
+use shard::Router;
 use types::{ErrorCode, LeaderEpoch, LeanSort};
 
-use super::{ConfigRefresh, SourceTopics, TopicsOutcome};
+use super::{ConfigRefresh, SourceTopics, TopicsOutcome, adoption};
 use crate::mirror::source::problem_of;
 
 /// The configs of one topic take about 2 KiB in a response.
@@ -36,6 +41,11 @@ pub(super) struct Plan<'a> {
     wanted: Vec<&'a Topic>,
     /// The topics whose name another local topic has.
     taken: Vec<&'a Topic>,
+    /// Those among them that have this problem unless the local topic is empty.
+    contested: Vec<(&'a Topic, Problem)>,
+    /// The local topics that were found empty. They need a fence before their change.
+    pub empty: BTreeSet<String>,
+    is_promoting: bool,
 }
 
 pub(super) struct Change {
@@ -66,16 +76,30 @@ impl<'a> Plan<'a> {
             rules: with_view(node, image, |view| ConfigRules::new(view, has_registry)),
             wanted: Vec::new(),
             taken: Vec::new(),
+            contested: Vec::new(),
+            empty: BTreeSet::new(),
+            is_promoting: link.is_closed
+                && mirror_topics(image, &link.name).any(|(_, mark)| mark.phase == MirrorPhase::Promoting),
         };
         let obstacle = obstacle(node, image, link);
         for topic in topics.all() {
             let (name, local) = (topic.name.as_str(), plan.local(&topic.name));
             let is_selected = topics.selection.has_topic(name);
-            match rules::judge(link, name, is_selected, &shape(topic, None), local.as_ref()) {
+            let verdict = rules::judge(link, name, is_selected, &shape(topic, None), local.as_ref());
+            if matches!(verdict, Verdict::Create | Verdict::TooLate | Verdict::Taken) {
+                plan.outcome.unmirrored.insert(name.to_owned());
+            }
+            match verdict {
+                Verdict::Ignore if local.is_none() && topics.selection.skips_vendor_topic(name) => {
+                    plan.omit(
+                        name,
+                        "The source's brokers or their monitors write it. To copy it, too, use --topic '.*' --topic NAME.",
+                    );
+                }
                 Verdict::Ignore => {}
                 Verdict::Create => match (&obstacle, image.colliding_topic(name)) {
                     (Some(problem), _) => plan.outcome.fail(None, problem.clone()),
-                    (None, Some(other)) => plan.outcome.report(Some(name), rules::name_collides(other)),
+                    (None, Some(other)) => plan.outcome.fail(Some(name), rules::name_collides(other)),
                     (None, None) => plan.wanted.push(topic),
                 },
                 Verdict::Follow => {
@@ -86,13 +110,17 @@ impl<'a> Plan<'a> {
                     plan.outcome.findings.insert(name.to_owned(), None);
                     plan.wanted.extend(refresh.includes(name).then_some(topic));
                 }
-                Verdict::TooLate => {
-                    let reason = "The whole link was promoted or failed over, so it takes no new topics. Another link can copy them.";
-                    let omission = Omission::of_topic(name, "all records", reason);
-                    plan.outcome.findings_of(name).omissions.push(omission);
-                }
+                Verdict::TooLate => plan.leave_behind(name),
                 Verdict::Taken => plan.taken.push(topic),
                 Verdict::Replaced(problem) => plan.outcome.report(Some(name), problem),
+            }
+        }
+        for name in topics
+            .unavailable()
+            .filter(|name| topics.selection.has_topic(name))
+        {
+            if mirror_mark(image, name).is_none_or(|mark| mark.link_id != link.id) {
+                plan.outcome.unmirrored.insert(name.to_owned());
             }
         }
         for (topic, mark) in mirror_topics(image, &link.name) {
@@ -105,14 +133,51 @@ impl<'a> Plan<'a> {
     }
 
     /// Reads the configs of the source's topics. The changes found so far stay in the plan if the future is dropped.
-    pub async fn read_configs(&mut self, source: &Cluster) {
+    pub async fn read_configs(&mut self, main: &Rc<Router>, node: &Arc<Node>, source: &Cluster) {
         let taken = std::mem::take(&mut self.taken);
         self.read(source, &taken, Some(&[MIRROR]), Self::judge_taken)
             .await;
+        Box::pin(self.find_empty(main, node)).await;
         let mut wanted = std::mem::take(&mut self.wanted);
         // Records are unreadable without their schemas.
         wanted.lean_sort_by_key(|topic| topic.name != SCHEMAS);
         self.read(source, &wanted, None, Self::carry_configs).await;
+    }
+
+    async fn find_empty(&mut self, main: &Rc<Router>, node: &Arc<Node>) {
+        let contested = std::mem::take(&mut self.contested);
+        let names = Vec::from_iter(contested.iter().map(|(topic, _)| topic.name.as_str()));
+        let found = adoption::inspect(main, node, self.link, &names).await;
+        for ((topic, taken), (content, _)) in contested.into_iter().zip(found) {
+            let local_count = self.local(&topic.name).map_or(0, |local| local.partition_count);
+            match rules::judge_empty(content, local_count, topic.partitions.len(), taken) {
+                Ok(()) => {
+                    self.empty.insert(topic.name.clone());
+                    self.wanted.push(topic);
+                }
+                Err(problem) => self.outcome.fail(Some(topic.name.as_str()), problem),
+            }
+        }
+    }
+
+    /// Reports a selected topic that gets no mirror, because the link is closed.
+    fn leave_behind(&mut self, name: &str) {
+        if !self.is_promoting {
+            return self.omit(name, "The whole link was promoted or failed over, so it takes no new topics. Another link can copy them.");
+        }
+        let cause = "The topic has no mirror, and the link takes no new topics during its promotion.";
+        let remedy = format!(
+            "Run `ringlog mirror promote {0} --cancel`, and promote again. Or leave the topic behind with `ringlog mirror alter {0} \
+             --exclude PATTERN`.",
+            self.link.name
+        );
+        self.outcome
+            .report(Some(name), Problem::new(ProblemKind::Other, cause, remedy));
+    }
+
+    fn omit(&mut self, name: &str, reason: &str) {
+        let omission = Omission::of_topic(name, "all records", reason);
+        self.outcome.findings_of(name).omissions.push(omission);
     }
 
     async fn read(
@@ -160,9 +225,11 @@ impl<'a> Plan<'a> {
             return;
         };
         match rules::judge_taken(self.link, &topic.name, &shape(topic, mark), &local) {
-            Ok(Taken::Ignore) => {}
+            Ok(Taken::Ignore) => _ = self.outcome.unmirrored.remove(&topic.name),
+            _ if self.link.is_closed => self.leave_behind(&topic.name),
             Ok(Taken::Adopt) => self.wanted.push(topic),
-            Err(problem) => self.outcome.report(Some(topic.name.as_str()), problem),
+            Err(problem) if local.mark.is_none() => self.contested.push((topic, problem)),
+            Err(problem) => self.outcome.fail(Some(topic.name.as_str()), problem),
         }
     }
 
@@ -177,15 +244,28 @@ impl<'a> Plan<'a> {
         let mut change = self.change(topic, local.as_ref());
         let overrides = image.config(&ConfigResource::topic(name));
         let overrides = overrides.map_or(&none, |overrides| &**overrides);
+        let wanted_factor = change.topic.replication_factor;
+        let empty = image.topic_by_name(name).filter(|_| self.empty.contains(name));
+        if let Some(count) =
+            empty.and_then(|empty| empty.partitions.values().map(|one| one.replicas.len()).min())
+        {
+            change.topic.replication_factor = i16::try_from(count).unwrap_or(i16::MAX);
+        }
         let target = match local {
-            Some(_) => Target::Existing(overrides),
-            None => Target::New {
+            Some(_) if empty.is_none() => Target::Existing(overrides),
+            Some(_) | None => Target::New {
                 replication_factor: change.topic.replication_factor,
                 source_replication_factor: replica_counts(topic).min().unwrap_or(1),
                 is_tiered: self.link.is_tiered,
             },
         };
-        let carried = self.rules.carry(name, &configs, target);
+        let mut carried = self.rules.carry(name, &configs, target);
+        if change.topic.replication_factor < wanted_factor {
+            let reason = "An empty local topic with fewer replicas becomes the mirror. Delete it here, and the link creates it anew.";
+            carried
+                .omissions
+                .push(Omission::of_topic(name, "the replication factor", reason));
+        }
         self.outcome.findings_of(name).omissions = carried.omissions;
         if change.topic.partition_count as usize >= topic.partitions.len() {
             self.outcome.current.insert(name.to_owned());
@@ -246,7 +326,10 @@ impl<'a> Plan<'a> {
         Some(Shape {
             id: topic.id,
             partition_count: topic.partition_count(),
-            mark: mirror_mark(self.image, name),
+            // A fenced topic is not a mirror yet.
+            mark: mirror_mark(self.image, name).filter(|mark| {
+                !mark.link_id.is_nil() || mirror_fence(self.image, &self.link.name, name).is_none()
+            }),
         })
     }
 }

@@ -21,7 +21,7 @@ use crate::mirror::local;
 pub(super) struct LocalState {
     /// In all log directories. `None`: a broker has not answered.
     pub free_bytes: Option<u64>,
-    /// The ends of the topics that a failback adopts.
+    /// The ends of the topics that the link adopts.
     pub ends: Offsets,
 }
 

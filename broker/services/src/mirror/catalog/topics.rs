@@ -14,7 +14,7 @@ use types::ErrorCode;
 
 use super::plan::{Change, Plan};
 use super::rejection::rejected;
-use super::{SourceTopics, TopicsOutcome};
+use super::{SourceTopics, TopicsOutcome, adoption};
 use crate::mirror::local;
 
 /// Guesses. A command stays far below the controller's limits, and delays elections only briefly.
@@ -55,10 +55,26 @@ pub async fn sync_topics(
     // Partitions come first, so that configs that are denied or rejected cannot keep records from being copied.
     let growth = std::mem::take(&mut plan.growth);
     let not_grown = apply(main, link, growth).await;
-    Box::pin(plan.read_configs(source)).await;
+    Box::pin(plan.read_configs(main, node, source)).await;
     let (mut changes, mut outcome) = (plan.changes, plan.outcome);
     keep_same_topics(source, topics, &mut changes, &mut outcome).await;
-    for (name, problem) in apply(main, link, changes).await {
+    let (empty, others): (Vec<_>, Vec<_>) = changes
+        .into_iter()
+        .partition(|change| plan.empty.contains(&change.topic.name));
+    let mut failures = apply(main, link, others).await;
+    // Only the controller's broker adopts, because a controller of an earlier release could not read these commands.
+    if node.control.controller() == Some(node.id) {
+        for chunk in chunks(empty) {
+            let count = chunk.len();
+            let proven = Box::pin(adoption::fence(main, node, link, chunk)).await;
+            outcome.is_complete &= proven.len() == count;
+            failures.extend(apply(main, link, proven).await);
+        }
+        adoption::lift_fences(main, link).await;
+    } else {
+        outcome.is_complete &= empty.is_empty();
+    }
+    for (name, problem) in failures {
         outcome.fail_configs(&name, problem);
     }
     for (name, problem) in not_grown {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use client::Cluster;
 use config::{MirrorLink, MirrorPhase};
-use metadata::controller::{Completion, MirrorChange};
+use metadata::controller::{Completion, MirrorChange, mirror_link, mirror_topics};
 use mirror::promotion::{Look, Promotion, Step};
 use mirror::{ObservedMirror, Problem, SourceEnds};
 use types::{LeaderEpoch, LeanSort, Offset};
@@ -53,6 +53,10 @@ impl Promotions {
         let source = self.source_ends(host, link, &mirrors).await;
         let ended = reactor::now();
 
+        let is_closed = mirror_link(&image, &link.name).is_some_and(|link| link.is_closed);
+        let mut copying_count = mirror_topics(&image, &link.name)
+            .filter(|(_, mark)| mark.phase.copies())
+            .count();
         mirrors.lean_sort_by_key(|mirror| mirror.mark.generation);
         let mut earlier = std::mem::take(&mut self.by_generation);
         let mut waits_for = Vec::new();
@@ -64,6 +68,7 @@ impl Promotions {
                 ended,
                 mirrors,
                 source: source.as_ref(),
+                ends_link: is_closed && mirrors.len() == copying_count,
                 rounds: &rounds,
             });
             self.by_generation.insert(generation, promotion);
@@ -78,7 +83,10 @@ impl Promotions {
                     reasons
                 }
                 Step::Complete(ends) => match complete(host, link, mirrors, ends).await {
-                    Ok(()) => Vec::new(),
+                    Ok(()) => {
+                        copying_count -= mirrors.len();
+                        Vec::new()
+                    }
                     Err(reason) => vec![reason; mirrors.len()],
                 },
             };

@@ -10,6 +10,7 @@ use types::{ErrorCode, LeaderEpoch, LeanCollect};
 
 use super::command::SourceTopic;
 use super::draft::{Draft, highest_epoch, invalid};
+use super::fences::mirror_fence;
 use super::source_checks::{check_adoption, check_source};
 use super::state::own_producer_ids_below;
 use crate::controller::create_partitions::add_partitions;
@@ -82,7 +83,10 @@ impl TopicSync<'_, '_> {
             return Err(ApiError::new(ErrorCode::PolicyViolation, message));
         }
         let local = image.topic_by_name(&source.name);
-        if let Some(local) = local {
+        let is_empty =
+            source.adopts.is_some() && source.adopts == mirror_fence(image, &link.name, &source.name);
+        let fits = |local: &TopicImage| local.partition_count() <= source.partition_count as usize;
+        if let Some(local) = local.filter(|local| !(is_empty && fits(local))) {
             check_adoption(self.draft, local, source)?;
         }
         let Some(followed) = &source.configs else {
@@ -95,9 +99,22 @@ impl TopicSync<'_, '_> {
             phase: MirrorPhase::Copying,
             generation: 0,
             created_ms: context.wall_clock.0,
+            is_in_rollback: false,
             own_producer_ids_below: own_producer_ids_below(image),
         };
         match local {
+            Some(local) if is_empty => {
+                // Without the local configs of a new mirror, a tiered link could fill the disks. Those of the topic's creator stay.
+                let own = image.config(&ConfigResource::topic(&source.name));
+                let mut configs = followed.clone();
+                for (name, value) in &source.local_configs {
+                    if own.is_none_or(|own| !own.contains_key(name)) {
+                        tiering::check_brokers(name, value, image)?;
+                        configs.push((name.clone(), value.clone()));
+                    }
+                }
+                self.adopt(context, local, &mark, source, &configs)
+            }
             Some(local) => self.adopt(context, local, &mark, source, followed),
             None => self.create(context, &mark, source, followed),
         }
