@@ -503,6 +503,11 @@ fn registry_requests(seeds: &mut Seeds) {
     for (name, key, body) in [
         ("RegistryRest-0", REGISTRY_REST, rest.encode()),
         ("RegistryRead-0", REGISTRY_READ, read.encode()),
+        (
+            "ServiceAdmin-0",
+            net::service_admin::SERVICE_ADMIN,
+            br#"{"about":"balance","request":"report"}"#.to_vec(),
+        ),
     ] {
         let mut request = request_header(key, 0, Encoding::Classic);
         request.put_slice(&body);

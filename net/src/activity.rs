@@ -3,12 +3,14 @@
 //!
 //! A [`Question`] travels as JSON in a tagged field of DescribeCluster, like [`control_state`](crate::control_state).
 //! The response has the answer in the same field. An earlier broker skips the field, and its response has none.
+//! Requests about mirrors and the balancer have [their own API key](crate::service_admin). Releases up to 0.4.0 use the field for them.
 
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::lag::{Cursor, Lookup};
+use crate::source_commit::{Partitions, Search};
 
 /// Kafka numbers its tags from 0. This one leaves room for them.
 pub const TAG: i32 = 10_100;
@@ -46,6 +48,8 @@ pub enum Question {
     Unread { cursors: Vec<Cursor>, lookup: Lookup },
     /// Gets the [`Sample`](crate::lag::Sample)s of the last `span_ms`, by group. Groups and topics without DESCRIBE are left out.
     LagHistory { groups: Vec<String>, span_ms: u64 },
+    /// Gets the [`Evidence`](crate::source_commit::Evidence) of promoted partitions that the broker leads. Needs CLUSTER_ACTION.
+    SourceCommit { search: Search, partitions: Partitions },
     /// Holds a `mirror::MirrorRequest`, and gets a `Result<mirror::MirrorResponse, types::Refusal>`. The ACLs depend on the request.
     Mirror { request: serde_json::Value },
     /// Holds a `balancer::BalanceRequest`, and gets a `Result<balancer::BalanceResponse, types::Refusal>`. The ACLs depend on the request.

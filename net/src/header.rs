@@ -14,11 +14,17 @@ use kafka_protocol::protocol::StrBytes;
 use crate::actor::ACT_AS;
 use crate::member_proof::MEMBER_PROOF;
 use crate::registry::is_registry;
+use crate::service_admin::SERVICE_ADMIN;
 use crate::shape;
 use crate::wire::{Encoding, Reader, WireError};
 
 /// API key of ApiVersions.
 pub const API_VERSIONS: i16 = 18;
+
+/// Whether this is one of ringlog's own requests on the Kafka listener.
+pub fn is_private(api_key: i16) -> bool {
+    matches!(api_key, MEMBER_PROOF | ACT_AS | SERVICE_ADMIN) || is_registry(api_key)
+}
 
 /// The header of a request. A missing client id reads as empty, as in Kafka.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,7 +62,7 @@ impl RequestHeader {
         let api_version = reader.i16()?;
         let is_flexible = match shape::api(api_key) {
             Some(api) => api.is_flexible(api_version),
-            None if api_key == MEMBER_PROOF || api_key == ACT_AS || is_registry(api_key) => false,
+            None if is_private(api_key) => false,
             None => return Err(HeaderError::UnknownApi { api_key, api_version }),
         };
         let correlation_id = reader.i32()?;
@@ -168,7 +174,7 @@ mod tests {
         let without_table = (i16::MIN..=i16::MAX).filter(|key| shape::api(*key).is_none());
         assert_eq!(
             without_table.filter(passes).collect::<Vec<_>>(),
-            [MEMBER_PROOF, ACT_AS, REGISTRY_REST, REGISTRY_READ]
+            [MEMBER_PROOF, ACT_AS, REGISTRY_REST, REGISTRY_READ, SERVICE_ADMIN]
         );
     }
 

@@ -13,7 +13,7 @@
 //! | [`transport`], [`listener`] | the bytes of a connection, and accepting connections |
 //! | [`tls`] | encrypted connections, and the certificates of both sides |
 //! | [`member_proof`], [`actor`] | brokers recognise each other, and act for a user of the console |
-//! | [`registry`] | ringlog's own requests for its schema registry |
+//! | [`registry`], [`service_admin`] | ringlog's own requests for its schema registry, its mirrors and its balancer |
 //! | [`http`] | reads pages of web servers |
 //! | [`connection`] | the server's side: requests in, responses out, in order |
 //! | [`pipeline`], [`client`] | the client's side: many requests at a time, as frames and as Kafka's messages |
@@ -42,7 +42,9 @@ pub mod pipeline;
 pub mod produce;
 pub mod registry;
 pub mod sasl;
+pub mod service_admin;
 pub mod share_fetch;
+pub mod source_commit;
 mod substitution;
 mod text;
 pub mod tiers;

@@ -86,7 +86,8 @@ def observed(scene):
         events = admin.json("audit --last 1000")["events"]
         steps = [event["details"] for event in events if (event["api"], event["resource"]) == ("Balancer", "orders")]
         assert len(steps) == 2 and all(text.startswith("step started: ") and "goal=decommission, reason=" in text for text in steps), steps
-        assert ("User:ANONYMOUS", "decommission broker 4") in [(event["principal"], event["details"]) for event in events], events
+        asked = [(event["principal"], event["details"]) for event in events if event["api"] == "BalancerAdmin"]
+        assert ("User:ANONYMOUS", "decommission broker 4") in asked, events
 
     eventually(is_audited, "the audit events")
     traffic.finish()

@@ -4,6 +4,7 @@
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::protocol::Request;
+use net::activity::Question;
 use net::actor::{ACT_AS, Actor};
 use net::fetch::FetchRequest;
 use net::header::RequestHeader;
@@ -12,6 +13,7 @@ use net::message::decode_request;
 use net::messages::{WithRequest, with_request_type};
 use net::produce::{ProduceRequest, SingleProduce};
 use net::registry::{ReadRequest, RestRequest, is_registry};
+use net::service_admin::SERVICE_ADMIN;
 use net::shape;
 
 pub fn run(data: &[u8]) {
@@ -30,6 +32,9 @@ pub fn run(data: &[u8]) {
             "an actor is never a member"
         );
         return;
+    }
+    if header.api_key == SERVICE_ADMIN {
+        return drop(Question::decode(&frame));
     }
     if is_registry(header.api_key) {
         return decode_for_registry(&frame);

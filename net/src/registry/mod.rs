@@ -40,12 +40,12 @@ pub fn is_registry(api_key: i16) -> bool {
     api_key == REGISTRY_REST || api_key == REGISTRY_READ
 }
 
-fn writer() -> Writer<Vec<u8>> {
+pub(crate) fn writer() -> Writer<Vec<u8>> {
     Writer::new(Vec::new(), Encoding::Flexible)
 }
 
 /// The frame of an answer. `rest` follows the fields without a length, and without a copy.
-fn frame(correlation_id: i32, fields: Writer<Vec<u8>>, rest: Bytes) -> Vec<SendChunk> {
+pub(crate) fn frame(correlation_id: i32, fields: Writer<Vec<u8>>, rest: Bytes) -> Vec<SendChunk> {
     let fields = fields.into_inner();
     let length = (4 + fields.len() + rest.len()) as u32; // answers have some MB at most
     let head = [&length.to_be_bytes()[..], &correlation_id.to_be_bytes(), &fields].concat();

@@ -51,7 +51,7 @@ public final class Job {
         System.exit(0);
     }
 
-    private static KafkaSink<String> sink(String bootstrap, String topic, TransactionNamingStrategy strategy) {
+    static KafkaSink<String> sink(String bootstrap, String topic, TransactionNamingStrategy strategy) {
         return KafkaSink.<String>builder()
             .setBootstrapServers(bootstrap)
             .setDeliveryGuarantee(DeliveryGuarantee.EXACTLY_ONCE)

@@ -1,7 +1,6 @@
 //! The admin API of the balancer.
 
 use balancer::{BalanceRequest, BalanceResponse, Report, Status};
-use kafka_protocol::messages::DescribeClusterResponse;
 use net::activity::{self, Question};
 
 use super::service_api::ServiceApi;
@@ -22,7 +21,7 @@ impl Cluster {
     pub async fn balance(&self, request: &BalanceRequest) -> Result<BalanceResponse, AskError> {
         let mut last = BalanceResponse::Done;
         for part in parts(request) {
-            last = response(API.ask_any(self, &question(&part, Sender::Client)).await?)?;
+            last = response(&API.ask_any(self, &question(&part, Sender::Client)).await?)?;
         }
         Ok(last)
     }
@@ -40,16 +39,17 @@ impl Cluster {
         controller: i32,
         request: &BalanceRequest,
     ) -> Result<BalanceResponse, AskError> {
-        let request = API.request(&question(request, Sender::Broker))?;
-        // Boxed, because the compiler limits the depth of types.
-        response(Box::pin(self.ask_broker_briefly(controller, &request)).await?)
+        response(
+            &API.ask_broker(self, controller, &question(request, Sender::Broker))
+                .await?,
+        )
     }
 
     /// For brokers: asks one broker for its load, within [`Cluster::broker_timeout`]. It needs CLUSTER_ACTION.
     #[reactor::boxed(?Send)]
     pub async fn balance_report(&self, broker: i32) -> Result<Report, AskError> {
-        let request = API.request(&question(&BalanceRequest::Report, Sender::Client))?;
-        let json = API.json(Box::pin(self.ask_broker_briefly(broker, &request)).await?)?;
+        let question = question(&BalanceRequest::Report, Sender::Client);
+        let json = API.ask_broker(self, broker, &question).await?;
         // A report has up to some megabytes.
         let decoded = reactor::background_low_priority(move || activity::decode(&json)).await;
         match API.response(decoded)? {
@@ -100,12 +100,13 @@ fn question(request: &BalanceRequest, sender: Sender) -> Question {
     }
 }
 
-fn response(answer: DescribeClusterResponse) -> Result<BalanceResponse, AskError> {
-    API.response(activity::decode(&API.json(answer)?))
+fn response(json: &[u8]) -> Result<BalanceResponse, AskError> {
+    API.response(activity::decode(json))
 }
 
 #[cfg(test)]
 mod tests {
+    use kafka_protocol::messages::DescribeClusterResponse;
     use types::ErrorCode;
 
     use super::*;
@@ -134,7 +135,7 @@ mod tests {
     fn an_earlier_version_has_no_balancer() {
         for code in [ErrorCode::None, ErrorCode::InvalidRequest] {
             let answer = DescribeClusterResponse::default().with_error_code(code.code());
-            assert!(matches!(response(answer), Err(AskError::NoBalancer)));
+            assert!(matches!(API.json(answer), Err(AskError::NoBalancer)));
         }
     }
 }

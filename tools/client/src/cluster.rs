@@ -364,28 +364,38 @@ impl Cluster {
         broker: i32,
         request: &R,
     ) -> Result<R::Response, AskError> {
+        self.call_briefly(broker, &async |client: &Client| client.call(request).await)
+            .await
+    }
+
+    /// [`Cluster::ask_broker_briefly`] for a request whose form depends on the connection.
+    pub(crate) async fn call_briefly<T>(
+        &self,
+        broker: i32,
+        call: &impl AsyncFn(&Client) -> Result<T, ClientError>,
+    ) -> Result<T, AskError> {
         let (timeout, is_kept) = (self.broker_timeout(), self.live(Node::Broker(broker)).is_some());
-        match self.ask_broker_within(timeout, broker, request).await {
+        // Boxed, because the compiler limits the depth of types.
+        let attempt = || Box::pin(self.call_within(timeout, broker, call));
+        match attempt().await {
             // A machine that has restarted, or a firewall, resets an old connection only when it is used.
-            Err(AskError::Connection(ClientError::Lost(_))) if is_kept => {
-                self.ask_broker_within(timeout, broker, request).await
-            }
+            Err(AskError::Connection(ClientError::Lost(_))) if is_kept => attempt().await,
             answer => answer,
         }
     }
 
     /// Unlike a timeout around [`Cluster::ask_broker`], gives up the connection: its peer may never answer again.
-    pub(crate) async fn ask_broker_within<R: Request>(
+    pub(crate) async fn call_within<T>(
         &self,
         timeout: Duration,
         broker: i32,
-        request: &R,
-    ) -> Result<R::Response, AskError> {
+        call: &impl AsyncFn(&Client) -> Result<T, ClientError>,
+    ) -> Result<T, AskError> {
         let deadline = reactor::now() + timeout;
         let connected = reactor::timeout(timeout, self.broker(broker)).await;
         let client = connected.map_err(|_| ClientError::Timeout(timeout))??;
         let left = deadline.saturating_since(reactor::now());
-        let answer = reactor::timeout(left, client.call(request)).await;
+        let answer = reactor::timeout(left, call(&client)).await;
         self.forget_lost(&client, answer.unwrap_or(Err(ClientError::Timeout(timeout))))
     }
 

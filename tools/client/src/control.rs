@@ -6,7 +6,7 @@ use bytes::Bytes;
 use kafka_protocol::messages::{
     ApiVersionsRequest, ApiVersionsResponse, DescribeClusterRequest, DescribeClusterResponse,
 };
-use net::client::ClientError;
+use net::client::{Client, ClientError};
 use net::control_state::{ControlState, TAG};
 
 use super::{AskError, Cluster, refused, text};
@@ -24,7 +24,8 @@ impl Cluster {
         let live = known.controller.filter(|id| self.brokers().contains_key(id));
         if let Some(controller) = live {
             let timeout = CONTROLLER_TIMEOUT.min(self.broker_timeout());
-            let asked = self.ask_broker_within(timeout, controller, &request()).await;
+            let call = async |client: &Client| client.call(&request()).await;
+            let asked = self.call_within(timeout, controller, &call).await;
             if let Some(own) = asked.ok().and_then(|answer| state(&answer)) {
                 return Ok(Some(own));
             }

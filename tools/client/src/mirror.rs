@@ -1,6 +1,5 @@
 //! The admin API of mirrors.
 
-use kafka_protocol::messages::DescribeClusterResponse;
 use mirror::{LinkStatus, MirrorRequest, MirrorResponse, ProblemKind};
 use net::activity::{self, Question};
 
@@ -17,15 +16,13 @@ impl Cluster {
     /// Asks any broker, once. That broker asks the others itself.
     #[reactor::boxed(?Send)]
     pub async fn mirror(&self, request: &MirrorRequest) -> Result<MirrorResponse, AskError> {
-        response(API.ask_any(self, &question(request)).await?)
+        response(&API.ask_any(self, &question(request)).await?)
     }
 
     /// Asks one broker of a ringlog cluster, within [`Cluster::broker_timeout`]. The request may be sent twice.
     #[reactor::boxed(?Send)]
     pub async fn mirror_at(&self, broker: i32, request: &MirrorRequest) -> Result<MirrorResponse, AskError> {
-        let request = API.request(&question(request))?;
-        // Boxed, because the compiler limits the depth of types.
-        response(Box::pin(self.ask_broker_briefly(broker, &request)).await?)
+        response(&API.ask_broker(self, broker, &question(request)).await?)
     }
 }
 
@@ -56,19 +53,19 @@ fn question(request: &MirrorRequest) -> Question {
     Question::Mirror { request }
 }
 
-fn response(answer: DescribeClusterResponse) -> Result<MirrorResponse, AskError> {
-    API.response(activity::decode(&API.json(answer)?))
+fn response(json: &[u8]) -> Result<MirrorResponse, AskError> {
+    API.response(activity::decode(json))
 }
 
 #[cfg(test)]
 mod tests {
-    use net::activity::TAG;
+    use kafka_protocol::messages::DescribeClusterResponse;
     use types::{ErrorCode, Refusal};
 
     use super::*;
 
     fn answered(answer: &Result<MirrorResponse, Refusal>) -> Result<MirrorResponse, AskError> {
-        response(DescribeClusterResponse::default().with_unknown_tagged_field(TAG, activity::encode(answer)))
+        response(&activity::encode(answer))
     }
 
     /// Breaks in production: a user who names too many topics is told that the cluster is not ringlog.
@@ -96,7 +93,7 @@ mod tests {
             "mirror: POLICY_VIOLATION: The link has mirrors"
         );
         let bare =
-            |code: ErrorCode| response(DescribeClusterResponse::default().with_error_code(code.code()));
+            |code: ErrorCode| API.json(DescribeClusterResponse::default().with_error_code(code.code()));
         for code in [ErrorCode::None, ErrorCode::InvalidRequest] {
             assert!(matches!(bare(code), Err(AskError::NoMirrors)));
         }

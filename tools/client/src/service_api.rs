@@ -1,8 +1,10 @@
-//! The admin API of a broker's service. A request travels as a question of [`net::activity`], and gets a response or a [`Refusal`].
+//! The admin API of a broker's service. A request travels as in [`net::service_admin`], and gets a response or a [`Refusal`].
 
 use bytes::Bytes;
 use kafka_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse};
 use net::activity::{self, Question, TAG};
+use net::client::{Client, ClientError};
+use net::service_admin::{SERVICE_ADMIN, VERSION};
 use types::{ErrorCode, Refusal};
 
 use super::{AskError, Cluster, refused};
@@ -19,20 +21,44 @@ pub(crate) struct ServiceApi {
 impl ServiceApi {
     /// Asks any broker, once.
     #[reactor::boxed(?Send)]
-    pub async fn ask_any(
-        &self,
-        cluster: &Cluster,
-        question: &Question,
-    ) -> Result<DescribeClusterResponse, AskError> {
+    pub async fn ask_any(&self, cluster: &Cluster, question: &Question) -> Result<Bytes, AskError> {
         if !cluster.is_ringlog().await? {
             return Err((self.absent)());
         }
-        cluster.ask_any(&self.request(question)?).await
+        let (request, client) = (self.request(question)?, cluster.any().await?);
+        cluster.forget_lost(&client, self.call(&client, &request).await)?
     }
 
-    pub fn request(&self, question: &Question) -> Result<DescribeClusterRequest, AskError> {
+    /// Asks one broker, within [`Cluster::broker_timeout`]. The request may be sent twice.
+    #[reactor::boxed(?Send)]
+    pub async fn ask_broker(
+        &self,
+        cluster: &Cluster,
+        broker: i32,
+        question: &Question,
+    ) -> Result<Bytes, AskError> {
+        let request = self.request(question)?;
+        let call = async |client: &Client| self.call(client, &request).await;
+        cluster.call_briefly(broker, &call).await?
+    }
+
+    /// Returns the JSON of the answer. Brokers up to 0.4.0 lack the API key, and take the request in a tagged field.
+    async fn call(&self, client: &Client, request: &Bytes) -> Result<Result<Bytes, AskError>, ClientError> {
+        if client.versions().contains_key(&SERVICE_ADMIN) {
+            return client
+                .call_raw(SERVICE_ADMIN, VERSION, request.to_vec())
+                .await
+                .map(Ok);
+        }
+        let tagged = DescribeClusterRequest::default()
+            .with_endpoint_type(1)
+            .with_unknown_tagged_field(TAG, request.clone());
+        Ok(self.json(client.call(&tagged).await?))
+    }
+
+    pub fn request(&self, question: &Question) -> Result<Bytes, AskError> {
         let bytes = activity::encode(question);
-        // A broker rejects a question above its size limit in the same way as a version without the service.
+        // A broker of 0.4.0 rejects a question above its size limit in the same way as a version without the service.
         if Question::decode(&bytes).is_none() {
             return Err(AskError::Refused {
                 what: self.what.to_owned(),
@@ -40,12 +66,10 @@ impl ServiceApi {
                 message: Some(format!("the request is too large; {}", self.remedy_if_large)),
             });
         }
-        Ok(DescribeClusterRequest::default()
-            .with_endpoint_type(1)
-            .with_unknown_tagged_field(TAG, bytes))
+        Ok(bytes)
     }
 
-    /// The JSON in a broker's answer.
+    /// The JSON in the tagged field of a broker's answer.
     pub fn json(&self, mut answer: DescribeClusterResponse) -> Result<Bytes, AskError> {
         if let Some(json) = answer.unknown_tagged_fields.remove(&TAG) {
             return Ok(json);

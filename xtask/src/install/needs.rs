@@ -67,6 +67,7 @@ const NEEDS: &[Need] = &[
     cached("java/flink", MAVEN, || java::application("flink")),
     cached("java/kafka-3.9", MAVEN, || java::jars("kafka-3.9", "tests/mirror/kafka", &[])),
     cached("java/mirrormaker", MAVEN, || java::jars("mirrormaker", "tests/mirror/mirrormaker", java::ONLY_LISTED)),
+    cached("java/spark", MAVEN, || java::jars("spark", "tests/mirror/spark", &[])),
     cached("java/tiered", MAVEN, || java::jars("tiered", "tests/tiered/kafka", java::ONLY_LISTED)),
     cached("kerberos", &[KERBEROS], servers::kerberos),
     cached("kubernetes", &[MICROMAMBA], servers::kubernetes),

@@ -13,6 +13,7 @@ use net::connection::{Reply, Request};
 use net::message;
 use net::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use net::registry::{CLIENT_SOFTWARE, REGISTRY_READ, REGISTRY_REST, VERSION};
+use net::service_admin::{self, SERVICE_ADMIN};
 use shard::Shard;
 use types::ErrorCode;
 
@@ -39,9 +40,14 @@ pub fn respond(shard: &Shard, request: &ApiVersionsRequest, version: i16) -> Api
         let served_here = TABLE.iter().filter(|api| api.is_served_with(&shard.node.config));
         response.api_keys = served_here.map(|api| served(api)).collect();
         if *request.client_software_name == *CLIENT_SOFTWARE {
-            let own = [REGISTRY_REST, REGISTRY_READ].map(|key| {
+            let own = [
+                (REGISTRY_REST, VERSION),
+                (REGISTRY_READ, VERSION),
+                (SERVICE_ADMIN, service_admin::VERSION),
+            ];
+            let own = own.map(|(key, version)| {
                 let api = ApiVersion::default().with_api_key(key);
-                api.with_min_version(VERSION).with_max_version(VERSION)
+                api.with_min_version(version).with_max_version(version)
             });
             response.api_keys.extend(own);
         }

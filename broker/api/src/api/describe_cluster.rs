@@ -37,7 +37,8 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     }
     if let Some(question) = request.unknown_tagged_fields.get(&net::activity::TAG) {
         let response = DescribeClusterResponse::default().with_controller_id(NO_CONTROLLER);
-        return call.reply(&match activity::answer(&shard, &call.context, question).await? {
+        let answer = activity::answer(&shard, &mut call.context, question).await?;
+        return call.reply(&match answer {
             Ok(answer) => response.with_unknown_tagged_field(net::activity::TAG, answer),
             Err(code) => response.with_error_code(code.code()),
         });

@@ -6,7 +6,7 @@ use coordinator::TransactionResult;
 use coordinator::transaction::{EndTransaction, TransactionVersion};
 use kafka_protocol::messages::{EndTxnRequest, EndTxnResponse};
 use shard::Shard;
-use shard::coordinators::transactions;
+use shard::coordinators::{source_commits, transactions};
 use types::{AclOperation, ErrorCode, ProducerEpoch, ProducerId, ResourceType};
 
 use super::Api;
@@ -22,10 +22,14 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: EndTxnRequest = call.decode()?;
     let has_own_epoch = call.version() >= EPOCH_PER_TRANSACTION_SINCE;
     let id = request.transactional_id.to_string();
+    let (producer_id, producer_epoch) = (
+        ProducerId(request.producer_id.0),
+        ProducerEpoch(request.producer_epoch),
+    );
     let end = EndTransaction {
         transactional_id: id.clone(),
-        producer_id: ProducerId(request.producer_id.0),
-        producer_epoch: ProducerEpoch(request.producer_epoch),
+        producer_id,
+        producer_epoch,
         result: match request.committed {
             true => TransactionResult::Commit,
             false => TransactionResult::Abort,
@@ -36,7 +40,15 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         },
     };
     let ended = transactions::ask(&shard, &call.context, &id, end).await;
-    let response = match ended.and_then(|answer| answer) {
+    let ended = match ended.and_then(|answer| answer) {
+        // Also if the id has another producer here: Flink reuses its ids, and may return to its savepoint after that.
+        Err(ErrorCode::InvalidProducerIdMapping) if request.committed => {
+            let proved = source_commits::prove(&shard, producer_id, producer_epoch).await;
+            proved.map(|()| (producer_id, ProducerEpoch(producer_epoch.0.saturating_add(1))))
+        }
+        ended => ended,
+    };
+    let response = match ended {
         Ok((id, epoch)) if has_own_epoch => EndTxnResponse::default()
             .with_producer_id(id.0.into())
             .with_producer_epoch(epoch.0),

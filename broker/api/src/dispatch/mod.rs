@@ -4,5 +4,6 @@ mod authentication;
 mod member;
 mod registry;
 mod service;
+mod service_admin;
 
 pub use service::connect_clients;

@@ -24,8 +24,8 @@ use reactor::Instant;
 use reactor::sync::Budget;
 use shard::{Clients, Shard};
 
-use super::authentication;
 use super::member::{answer_act_as, answer_proof, passes_for_broker};
+use super::{authentication, service_admin};
 use crate::api::{Answer, Api, TABLE, api_versions, sasl_authenticate, sasl_handshake};
 use crate::request::{Call, ChargedWork, Hangup, Outcome, UNCOUNTED_BYTES_MAX};
 
@@ -194,9 +194,11 @@ impl Dispatch {
     }
 }
 
-/// The row of one of Kafka's APIs, or of one of the schema registry.
+/// The row of one of Kafka's APIs, or of one of ringlog's own.
 fn find(key: i16) -> Option<&'static Api> {
-    crate::api::find(key).or_else(|| super::registry::find(key))
+    crate::api::find(key)
+        .or_else(|| super::registry::find(key))
+        .or_else(|| (key == service_admin::API.key).then_some(&service_admin::API))
 }
 
 /// Counts the memory that the handler will need. An entry of a few bytes takes a hundred times as much there.

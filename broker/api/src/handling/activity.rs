@@ -13,6 +13,7 @@ use node::Node;
 use node::access::RequestContext;
 use node::metrics::{Histogram, Sample, ShardSample};
 use node::quotas::{Account, Delays};
+use shard::coordinators::source_commits;
 use shard::{Router, Shard, ShardGone};
 use types::{AclOperation, ErrorCode, LeanSort, ResourceType};
 
@@ -52,7 +53,7 @@ fn sample(shard: &Shard) -> ShardSample {
 /// The answer to an encoded question, or why the client gets none.
 pub async fn answer(
     shard: &Rc<Shard>,
-    context: &RequestContext,
+    context: &mut RequestContext,
     question: &[u8],
 ) -> Result<Result<Bytes, ErrorCode>, ShardGone> {
     Ok(match Question::decode(question) {
@@ -97,6 +98,14 @@ pub async fn answer(
         Some(Question::LagHistory { groups, span_ms }) => Ok(activity::encode(
             &lag::history(shard, context, groups, span_ms).await,
         )),
+        Some(Question::SourceCommit { search, partitions }) => {
+            match context.require_on_cluster(AclOperation::ClusterAction) {
+                Err(code) => Err(code),
+                Ok(()) => Ok(activity::encode(
+                    &source_commits::evidence(shard, search, partitions).await,
+                )),
+            }
+        }
         Some(Question::Mirror { request }) => Ok(activity::encode(
             &super::mirror::answer(shard, context, request).await,
         )),

@@ -13,7 +13,13 @@ use types::{AclOperation, ErrorCode, Refusal, ResourceType};
 use super::service_access::{audit, authorize};
 
 /// The encoded response or refusal.
-pub async fn answer(shard: &Shard, context: &RequestContext, request: Value, is_forwarded: bool) -> Bytes {
+pub async fn answer(
+    shard: &Shard,
+    context: &mut RequestContext,
+    request: Value,
+    is_forwarded: bool,
+) -> Bytes {
+    context.audit_as("BalancerAdmin");
     let call = serde_json::from_value(request).map(|request| BalanceCall {
         request,
         is_forwarded,

@@ -1,7 +1,7 @@
 //! Authorizes the requests of the admin API of mirrors, passes them to the service, and reports changes to the audit trail.
 
 use config::MirrorLink;
-use mirror::{LinkChange, MirrorRequest, MirrorResponse, Refusal, status};
+use mirror::{LinkChange, MirrorRequest, MirrorResponse, Refusal, RollbackStep, status};
 use node::MirrorCall;
 use node::access::RequestContext;
 use node::audit::Change;
@@ -13,9 +13,10 @@ use super::service_access;
 
 pub async fn answer(
     shard: &Shard,
-    context: &RequestContext,
+    context: &mut RequestContext,
     request: Value,
 ) -> Result<MirrorResponse, Refusal> {
+    context.audit_as("MirrorAdmin");
     let request: MirrorRequest = serde_json::from_value(request).map_err(|_| {
         let message =
             "The broker does not know this request about mirrors. Use a command of the broker's version.";
@@ -52,9 +53,11 @@ fn authorize(context: &RequestContext, request: &MirrorRequest) -> Result<(), Re
         | MirrorRequest::Alter { .. }
         | MirrorRequest::Pause { .. }
         | MirrorRequest::Resume { .. }
+        | MirrorRequest::Rehearse { .. }
         | MirrorRequest::Promote { .. }
         | MirrorRequest::CancelPromotion { .. }
         | MirrorRequest::Failover { .. }
+        | MirrorRequest::Rollback { .. }
         | MirrorRequest::Delete { .. } => (AclOperation::Alter, &[]),
     };
     service_access::authorize(context, operation, topics)
@@ -77,8 +80,15 @@ fn change_of(request: &MirrorRequest) -> Option<Change> {
         MirrorRequest::Promote { link, topics } => ("promote", link, named(topics)),
         MirrorRequest::CancelPromotion { link, topics } => ("cancel-promotion", link, named(topics)),
         MirrorRequest::Failover { link, topics } => ("failover", link, named(topics)),
+        MirrorRequest::Rollback { link, topics, step } => match step {
+            RollbackStep::Begin => ("rollback", link, named(topics)),
+            RollbackStep::Cancel => ("cancel-rollback", link, named(topics)),
+            RollbackStep::Discard => ("discard", link, named(topics)),
+            RollbackStep::Describe | RollbackStep::Ends | RollbackStep::CheckDiscard => return None,
+        },
         MirrorRequest::Delete { link } => ("delete", link, String::new()),
         MirrorRequest::Check(_)
+        | MirrorRequest::Rehearse { .. }
         | MirrorRequest::Status { .. }
         | MirrorRequest::Progress { .. }
         | MirrorRequest::Upkeep { .. } => return None,

@@ -162,6 +162,11 @@ impl RequestContext {
         }
     }
 
+    /// Sets the API's name for the audit trail, where one API key carries the requests of several services.
+    pub fn audit_as(&mut self, api: &'static str) {
+        self.needs.api = api;
+    }
+
     /// The client, for the audit trail.
     pub fn requester(&self) -> Requester<'_> {
         Requester {

@@ -42,6 +42,8 @@ pub enum Purpose {
     Markers,
     /// The ends of partitions, for the history of lag.
     Lag,
+    /// The outcomes of transactions in promoted mirrors.
+    SourceCommits,
 }
 
 /// Timeout of requests between voters, and of those that clients pass through them. Longer than a leader delays the
@@ -71,9 +73,11 @@ fn options(purpose: Purpose) -> ClientOptions {
             Purpose::Markers | Purpose::ShareStates | Purpose::DeadLetters | Purpose::Audit => {
                 MARKERS_TIMEOUT
             }
-            Purpose::Elections | Purpose::MetadataLog | Purpose::Transactions | Purpose::Lag => {
-                QUORUM_TIMEOUT
-            }
+            Purpose::Elections
+            | Purpose::MetadataLog
+            | Purpose::Transactions
+            | Purpose::Lag
+            | Purpose::SourceCommits => QUORUM_TIMEOUT,
         },
         client_id: BROKER_CLIENT_ID.into(),
         ..ClientOptions::default()

@@ -61,7 +61,7 @@ impl Features {
             for api in answer
                 .api_keys
                 .iter()
-                .filter(|api| !net::registry::is_registry(api.api_key))
+                .filter(|api| !net::header::is_private(api.api_key))
             {
                 let name = ApiKey::try_from(api.api_key).map(|key| format!("{key:?}")).ok();
                 table.row([

@@ -59,9 +59,12 @@ impl Create {
             );
             view.line(&[(Style::Plain, &line)]);
             show::findings(view, &findings::of_link(status));
+            let caution = "Spark and other applications that store their own offsets take a mirror's lag for data loss: \
+                           move them after the promotion";
+            view.line(&[(Style::Plain, caution)]);
             let steps = [
                 (
-                    "to see the lag; consumers can move here at any time, a whole group at once:",
+                    "to see the lag; a consumer group can move here before the promotion, all members at once:",
                     next("mirror status"),
                 ),
                 (
