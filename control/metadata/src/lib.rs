@@ -11,6 +11,7 @@ pub mod delegation_token;
 pub mod image;
 pub mod quorum;
 pub mod record;
+pub mod scram_import;
 pub mod service;
 #[cfg_attr(
     not(any(feature = "etcd", feature = "zookeeper")),

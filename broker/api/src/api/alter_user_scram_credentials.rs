@@ -5,6 +5,7 @@ use std::rc::Rc;
 use kafka_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
 use kafka_protocol::messages::{AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse};
 use metadata::controller::{AlterUserScramCredentials, ScramCredentialChange};
+use metadata::scram_import;
 use net::sasl::ScramKeys;
 use shard::Shard;
 use types::{AclOperation, ResourceType, ScramHash};
@@ -29,6 +30,10 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         )
     });
     let set = request.upsertions.into_iter().map(|upsertion| {
+        if let Some(field) = upsertion.unknown_tagged_fields.get(&scram_import::TAG) {
+            let change = scram_import::decode(upsertion.mechanism, &upsertion.salt, field);
+            return (upsertion.name.to_string(), change);
+        }
         // An unknown mechanism has no keys. The controller rejects it.
         let hash = ScramHash::from_code(upsertion.mechanism);
         let keys = hash.map(|hash| ScramKeys::derive(hash, &upsertion.salted_password));

@@ -431,14 +431,22 @@ pub enum ScramCredentialChange {
         stored_key: Vec<u8>,
         server_key: Vec<u8>,
     },
+    /// Like `Set`, but it fails if the user has another credential for this mechanism.
+    Add {
+        mechanism: i8,
+        iterations: i32,
+        salt: Vec<u8>,
+        stored_key: Vec<u8>,
+        server_key: Vec<u8>,
+    },
 }
 
 impl ScramCredentialChange {
     pub fn mechanism(&self) -> i8 {
         match self {
-            ScramCredentialChange::Delete { mechanism } | ScramCredentialChange::Set { mechanism, .. } => {
-                *mechanism
-            }
+            ScramCredentialChange::Delete { mechanism }
+            | ScramCredentialChange::Set { mechanism, .. }
+            | ScramCredentialChange::Add { mechanism, .. } => *mechanism,
         }
     }
 }
@@ -449,6 +457,7 @@ impl fmt::Debug for ScramCredentialChange {
         let change = match self {
             ScramCredentialChange::Delete { .. } => "delete",
             ScramCredentialChange::Set { .. } => "set",
+            ScramCredentialChange::Add { .. } => "add",
         };
         write!(f, "{change} mechanism {}", self.mechanism())
     }

@@ -11,12 +11,10 @@ use super::request::{AlterUserScramCredentials, ScramCredentialChange};
 use super::response::{NamedResult, Response};
 use crate::image::ClusterImage;
 use crate::record::{Record, RemoveUserScramCredentialRecord, UserScramCredentialRecord};
+use crate::scram_import::SALT_BYTES_MAX;
 
 /// Kafka's range. Fewer iterations are too easy to guess, and with more authentication takes long.
 const ITERATIONS: std::ops::RangeInclusive<i32> = 4096..=16384;
-
-/// The salt is sent at each authentication. Those of Kafka's tools have 26 bytes.
-const SALT_BYTES_MAX: usize = 1024;
 
 impl Controller {
     pub(super) fn alter_user_scram_credentials(
@@ -61,6 +59,7 @@ fn decide(name: &str, change: ScramCredentialChange, image: &ClusterImage) -> Re
     }
     let hash = ScramHash::from_code(change.mechanism())
         .ok_or_else(|| ApiError::new(ErrorCode::UnsupportedSaslMechanism, "Unknown SCRAM mechanism"))?;
+    let may_replace = matches!(change, ScramCredentialChange::Set { .. });
     match change {
         ScramCredentialChange::Delete { mechanism } => {
             if image.scram_credential(name, hash).is_none() {
@@ -79,6 +78,13 @@ fn decide(name: &str, change: ScramCredentialChange, image: &ClusterImage) -> Re
             salt,
             stored_key,
             server_key,
+        }
+        | ScramCredentialChange::Add {
+            mechanism,
+            iterations,
+            salt,
+            stored_key,
+            server_key,
         } => {
             if iterations < *ITERATIONS.start() {
                 return unacceptable("Too few iterations");
@@ -88,6 +94,16 @@ fn decide(name: &str, change: ScramCredentialChange, image: &ClusterImage) -> Re
             }
             if salt.len() > SALT_BYTES_MAX {
                 return unacceptable("Too long salt");
+            }
+            let differs = |old: &UserScramCredentialRecord| {
+                old.iterations != iterations
+                    || old.salt != salt
+                    || old.stored_key != stored_key
+                    || old.server_key != server_key
+            };
+            if !may_replace && image.scram_credential(name, hash).is_some_and(differs) {
+                let message = "The user has another credential";
+                return Err(ApiError::new(ErrorCode::DuplicateResource, message));
             }
             Ok(Record::from(UserScramCredentialRecord {
                 name: name.to_owned(),
@@ -167,6 +183,25 @@ mod tests {
             5000
         );
         assert!(image.scram_credential("a", ScramHash::Sha512).is_none());
+    }
+
+    /// Breaks in production: a repeated import undoes the change of a password.
+    #[test]
+    fn an_added_credential_replaces_no_other() {
+        let (image, _) = alter(&ClusterImage::empty("c"), vec![set("a", 1, 4096)]);
+        for (name, key, code) in [("a", 2, 0), ("a", 9, 92), ("b", 9, 0)] {
+            let change = ScramCredentialChange::Add {
+                mechanism: 1,
+                iterations: 4096,
+                salt: vec![1],
+                stored_key: vec![key],
+                server_key: vec![3],
+            };
+            let (image, results) = alter(&image, vec![(name.to_owned(), change)]);
+            assert_eq!(results, [(name.to_owned(), code)]);
+            let stored = image.scram_credential(name, ScramHash::Sha256).unwrap();
+            assert_eq!(stored.stored_key[0] == key, code == 0);
+        }
     }
 
     #[test]

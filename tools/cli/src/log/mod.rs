@@ -17,7 +17,7 @@ mod verify_directory;
 mod verify_journal;
 mod verify_quarantine;
 mod verify_segment;
-mod walk;
+pub(crate) mod walk;
 
 use clap::{Args, Subcommand};
 

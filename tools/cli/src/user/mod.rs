@@ -1,15 +1,18 @@
 //! `ringlog user`: one file per action.
 
 pub mod alter;
+mod import;
 pub mod list;
+mod metadata_dir;
 pub mod password;
+mod zookeeper_export;
 
 use clap::{Args, Subcommand, ValueEnum};
 use types::ScramHash;
 
 use crate::CliError;
 
-/// Create, delete and list the users who authenticate with SCRAM.
+/// Create, import, delete and list the users who authenticate with SCRAM.
 #[derive(Debug, Args)]
 pub struct User {
     #[command(subcommand)]
@@ -20,6 +23,8 @@ pub struct User {
 enum Action {
     /// Create a user, or change the password.
     Create(alter::Create),
+    /// Copy the users of another cluster from its files. They keep their passwords.
+    Import(import::Import),
     /// Delete users. They cannot authenticate any more, and their connections are closed.
     Delete(alter::Delete),
     /// List users and their mechanisms.
@@ -30,6 +35,7 @@ impl User {
     pub fn run(self) -> Result<(), CliError> {
         match self.action {
             Action::Create(action) => action.run(),
+            Action::Import(action) => action.run(),
             Action::Delete(action) => action.run(),
             Action::List(action) => action.run(),
         }

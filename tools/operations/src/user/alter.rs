@@ -84,7 +84,10 @@ impl Delete {
     }
 }
 
-async fn alter(cluster: &Cluster, request: &AlterUserScramCredentialsRequest) -> Result<(), AskError> {
+pub(super) async fn alter(
+    cluster: &Cluster,
+    request: &AlterUserScramCredentialsRequest,
+) -> Result<(), AskError> {
     retry(cluster.timeout(), async || {
         let answer = cluster.ask_controller(request).await?;
         for result in &answer.results {
