@@ -1,7 +1,8 @@
 """Measures the figures of mirrors in docs/reference/performance.md. It asserts no time.
 
-The arguments choose rows; RINGLOG_TEST_GB changes the size of the first copy."""
+The arguments choose rows; RINGLOG_TEST_GB changes the size of the first copy, and RINGLOG_TEST_WINDOW_MB the TCP window of `distant`."""
 
+import functools
 import json
 import os
 import statistics
@@ -13,6 +14,7 @@ from pathlib import Path
 
 from broker import free_port, java
 from cluster import STEADY, Cluster
+from distance import Distance
 from lab import Lab, Scene
 from storage import metric
 from suite import Suite
@@ -26,15 +28,17 @@ RATE, BATCH_RECORDS, LAG_SECONDS, IDLE_SECONDS = 10_000, 100, 20, 15
 JVM = ["-Xms1G", "-Xmx1G", "-XX:+UseG1GC"]
 # MirrorMaker is timed from this share of the records on, so that its start and the first work of its compiler do not count.
 WARM_UP = 0.2
+# The default stands for hosts whose socket buffers are tuned for the distance. Linux allows a sender 4 MB unless it is tuned.
+ROUND_TRIP_SECONDS, WINDOW_BYTES = 0.07, int(float(os.environ.get("RINGLOG_TEST_WINDOW_MB", "32")) * (1 << 20))
 
 
 def listed(values, digits=0):
     return f"{statistics.median(values):.{digits}f} of {[round(value, digits or None) for value in values]}"
 
 
-def kafka(scene):
+def kafka():
     settings = {"default.replication.factor": 1, "offsets.topic.replication.factor": 1, "auto.create.topics.enable": "false"}
-    return scene.start(Cluster(nodes=1, target="kafka", jvm=JVM, settings=settings))
+    return Cluster(nodes=1, target="kafka", jvm=JVM, settings=settings)
 
 
 def ringlog(scene, count=1, settings=None, voters=None):
@@ -82,6 +86,20 @@ def by_mirror(scene, source, total):
     return total / (await_records(link.target, total, link.explain)[0] - began)
 
 
+def warm_rate(target, total, explain):
+    """Records per second after the warm-up."""
+    (began, first), (ended, _) = (await_records(target, count, explain) for count in [WARM_UP * total, total])
+    assert first < total, "the copy has ended within its warm-up: raise RINGLOG_TEST_GB"
+    return (total - first) / (ended - began)
+
+
+def by_warm_mirror(scene, source, total):
+    link = scene.link(source, ringlog(scene), "copy")
+    with ThreadPoolExecutor(1) as pool:  # the copy begins before the command returns
+        pool.submit(link.create)
+        return warm_rate(link.target, total, link.explain)
+
+
 def assign(pair, replicas):
     plan = pair.nodes[0].home / "plan.json"
     plan.write_text(json.dumps({"partitions": [{"topic": "copy", "partition": index, "replicas": replicas} for index in range(PARTITIONS)]}))
@@ -98,7 +116,7 @@ def by_follower(_, pair, total):
     return total / seconds
 
 
-def by_mirrormaker(scene, source, total):
+def by_mirrormaker(scene, source, total, fetch_bytes=4 << 20):
     """Records per second of MirrorMaker's connector in a standalone worker, with a task for each partition and no other duty."""
     target = ringlog(scene)
     target.create("copy", PARTITIONS)
@@ -115,7 +133,7 @@ def by_mirrormaker(scene, source, total):
             "target.cluster.alias": "new", "target.cluster.bootstrap.servers": target.bootstrap, "replication.factor": 1,
             "replication.policy.class": "org.apache.kafka.connect.mirror.IdentityReplicationPolicy", "sync.topic.acls.enabled": "false",
             "sync.topic.configs.enabled": "false", "emit.offset-syncs.enabled": "false", "source.consumer.max.poll.records": 4000,
-            "source.consumer.max.partition.fetch.bytes": 4 << 20, "source.consumer.receive.buffer.bytes": -1},
+            "source.consumer.max.partition.fetch.bytes": fetch_bytes, "source.consumer.receive.buffer.bytes": -1},
     }
     for path, properties in files.items():
         path.write_text("".join(f"{key}={value}\n" for key, value in properties.items()))
@@ -124,15 +142,14 @@ def by_mirrormaker(scene, source, total):
     line = ["java", "-Xms1G", "-Xmx1G", "-XX:+UseParallelGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", *line[line.index("-cp"):]]
     with open(log, "wb") as output, subprocess.Popen(line, stdin=subprocess.DEVNULL, stdout=output, stderr=output) as worker:
         try:
-            (began, first), (ended, _) = (await_records(target, count, lambda: log.read_text()[-2000:]) for count in [WARM_UP * total, total])
+            return warm_rate(target, total, lambda: log.read_text()[-2000:])
         finally:
             worker.kill()
-    return (total - first) / (ended - began)
 
 
 def copy(scene):
     """Each copy goes to one empty ringlog broker."""
-    source, pair = kafka(scene), ringlog(scene, 2, voters=1)
+    source, pair = scene.start(kafka()), ringlog(scene, 2, voters=1)
     source.create("copy", PARTITIONS)
     pair.run("topic", "create", "copy", "--replica-assignment", ",".join(["1"] * PARTITIONS))
     totals = {}
@@ -142,6 +159,26 @@ def copy(scene):
     # Each pair reads the same source: Kafka serves from the page cache, and ringlog from its disk.
     ways = {"mirror of Kafka": (by_mirror, source), "MirrorMaker 2": (by_mirrormaker, source),
             "mirror of ringlog": (by_mirror, pair), "follower": (by_follower, pair)}
+    compare(scene, ways, totals)
+
+
+def distant(scene):
+    """Both copiers run beside ringlog, and neither's warm-up counts. Each task of MirrorMaker fetches as much as the mirror's largest fetch."""
+    cluster = kafka()
+    distance = Distance(cluster[1].address, WINDOW_BYTES)
+    scene.callback(distance.close)
+    cluster[1].settings |= {"advertised.listeners": f"PLAINTEXT://{distance.bootstrap}", "socket.send.buffer.bytes": -1}
+    source = scene.start(cluster)
+    fill(source, source.create("copy", PARTITIONS), RECORDS)
+    totals = {source: sum(source.end("copy", index) for index in range(PARTITIONS))}
+    source.bootstrap, distance.round_trip_seconds = distance.bootstrap, ROUND_TRIP_SECONDS
+    print(f"round trip to Kafka: {ROUND_TRIP_SECONDS * 1000:.0f} ms; window of a connection: {WINDOW_BYTES / (1 << 20):g} MiB")
+    tuned = functools.partial(by_mirrormaker, fetch_bytes=16 << 20)
+    compare(scene, {"mirror of Kafka": (by_warm_mirror, source), "MirrorMaker 2": (tuned, source)}, totals)
+
+
+def compare(scene, ways, totals):
+    """Prints the throughput of each way, and the ratio of each pair of ways."""
     rates = {name: [] for name in ways}
     for _ in range(ROUNDS):
         for name, (way, side) in ways.items():
@@ -150,13 +187,13 @@ def copy(scene):
                 rates[name].append(way(turn, side, totals[side]) * RECORD_BYTES / 1e6)
     for name, found in rates.items():
         print(f"first copy of {RECORDS * RECORD_BYTES / 1e9:.1f} GB, {name}, MB/s: {listed(found)}")
-    for ours, other in [("mirror of Kafka", "MirrorMaker 2"), ("mirror of ringlog", "follower")]:
+    for ours, other in zip(list(ways)[::2], list(ways)[1::2], strict=True):
         print(f"{ours} / {other}: {listed([a / b for a, b in zip(rates[ours], rates[other], strict=True)], 2)}")
 
 
 def lag(scene):
     """From Kafka to three replicas. One clock times the acknowledgement of each batch and its arrival at a consumer of the mirror."""
-    source, target = kafka(scene), ringlog(scene, 3)
+    source, target = scene.start(kafka()), ringlog(scene, 3)
     topic, group = source.create("lag", PARTITIONS), "lag-group"
     source.client.set_offset(group, topic, 0)
     link = scene.link(source, target).create()
@@ -205,7 +242,7 @@ def lag(scene):
 
 def cutover(scene):
     """From Kafka to three replicas. Each time runs from the command's start."""
-    source, count = kafka(scene), 1000
+    source, count = scene.start(kafka()), 1000
     topic = source.create("cutover", count)
     fill(source, topic, 10 * count, batch_records=1)
     source.client.set_offset("cutover-group", topic, 1)
@@ -242,7 +279,7 @@ def idle(scene):
           f"{metric(broker, 'partitions_open'):.0f} open logs, {broker.rss_bytes() / 1e6:.0f} MB, {here:.1%} of a core; the source: {there:.1%}")
 
 
-ROWS = {row.__name__: row for row in [copy, lag, cutover, idle]}
+ROWS = {row.__name__: row for row in [copy, distant, lag, cutover, idle]}
 
 if __name__ == "__main__":
     if unknown := set(sys.argv[1:]) - set(ROWS):

@@ -41,7 +41,7 @@ usage: cargo xtask COMMAND
   console screenshots|figures                take the manual's pictures of the console, or measure it (`console help`)
   tiered [ROW]...                            measure tiered storage: replay, compressed, folder, idle, outage, hot
   registry [ROW]...                          measure the schema registry: reads, load, check
-  mirror [ROW]...                            measure mirrors, also against MirrorMaker 2: copy, lag, cutover, idle
+  mirror [ROW]...                            measure mirrors, also against MirrorMaker 2: copy, distant, lag, cutover, idle
   balance [ROW]...                           measure the balancer: growth, healing, rate, latency, many
   powercut [--rounds N]                      cut the power of a real ext4 under load: no acknowledged record may be lost
   dataset                                    write Debian's package indexes into one file in .cache/dataset/
