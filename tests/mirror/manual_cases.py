@@ -59,12 +59,14 @@ def move_from_kafka(scene):
     eventually(lambda: "* deny write" in kafka.client.acls("*"), "the ACL that closes Kafka")
     same(ringlog.client.acls("orders"), ["shop allow write"])
     assert "* deny write" not in ringlog.client.acls("*")
-    page.paste("delete", link)
 
     page.paste("reopen")
     eventually(lambda: "* deny write" not in kafka.client.acls("*"), "Kafka to be open again")
     page.paste("copy-back")
     eventually(lambda: same(logs.values(kafka, "orders"), ["a", "b", "c", "last", "new"]), "each record once on Kafka")
+    same(kafka.committed("billing", "orders")[0], 5)
+    link.run("rollback", "--cancel")
+    page.paste("delete", link)
     page.assert_all_pasted()
 
 
@@ -80,6 +82,13 @@ def second_region(scene):
     outward.await_equal("orders")
     outward.await_offset("billing", "orders")
     assert page.paste("watch", outward).count("link east") >= 2
+
+    page.paste("failover", outward)
+    west.write("orders", ["drill"])
+    page.paste("drill", outward)
+    outward.await_equal("orders")
+    outward.await_offset("billing", "orders")
+    page.paste("verify", outward)
 
     # The disaster: the east acknowledges a record while the west is down, and then fails.
     west.nodes[0].stop()

@@ -71,6 +71,9 @@ pub struct MirrorTopic {
     pub created_ms: i64,
     /// Local producers may have ids below this one, which producers of the source may have, too.
     pub own_producer_ids_below: ProducerId,
+    /// The promoted topic rejects records, because they go back to the source. Unlike a mirror, it takes the markers of its transactions.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_in_rollback: bool,
 }
 
 impl MirrorTopic {
@@ -93,6 +96,7 @@ impl MirrorTopic {
             generation: 0,
             created_ms: 0,
             own_producer_ids_below: ProducerId(0),
+            is_in_rollback: false,
         })
     }
 

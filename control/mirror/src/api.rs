@@ -1,12 +1,12 @@
 //! What the commands ask a broker about mirrors, and its responses. The JSON of `ringlog mirror status` has these keys.
 
-use config::{MirrorLink, MirrorPhase};
+use config::{MirrorLink, MirrorPhase, MirrorTopic};
 use serde::{Deserialize, Serialize};
 pub use types::Refusal;
 use types::{LeaderEpoch, Offset, PartitionId, ProducerId};
 use uuid::Uuid;
 
-use crate::{CheckReport, Problem};
+use crate::{CheckReport, Problem, Rehearsal};
 
 /// An empty list of topics means all topics of the link.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -28,6 +28,11 @@ pub enum MirrorRequest {
         topics: Vec<String>,
         truncates: bool,
     },
+    /// What a promotion would wait for or leave behind. Changes nothing.
+    Rehearse {
+        link: String,
+        topics: Vec<String>,
+    },
     /// Begins the promotion. The status shows what it waits for, and when it has ended.
     Promote {
         link: String,
@@ -41,6 +46,11 @@ pub enum MirrorRequest {
     Failover {
         link: String,
         topics: Vec<String>,
+    },
+    Rollback {
+        link: String,
+        topics: Vec<String>,
+        step: RollbackStep,
     },
     Delete {
         link: String,
@@ -69,9 +79,50 @@ pub enum MirrorRequest {
 pub enum MirrorResponse {
     Done,
     Check(Box<CheckReport>),
+    Rehearsal(Box<Rehearsal>),
     Status(Vec<LinkStatus>),
     Progress(Vec<PartitionProgress>),
     Upkeep(Box<UpkeepStatus>),
+    Promoted(Vec<PromotedTopic>),
+}
+
+/// A step concerns only promoted topics.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RollbackStep {
+    /// The response lists the topics.
+    Describe,
+    /// The topics reject records from now on.
+    Begin,
+    /// The response has the progress of each partition whose leader rejects records.
+    Ends,
+    Cancel,
+    /// Fails as [`RollbackStep::Discard`] would, and changes nothing.
+    CheckDiscard,
+    /// The topics truncate their records since the promotion, and copy the source again.
+    Discard,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PromotedTopic {
+    pub name: String,
+    pub id: Uuid,
+    pub mark: MirrorTopic,
+    /// The log ends at the promotion, by partition. A partition that was added later has 0.
+    pub ends: Vec<Offset>,
+}
+
+impl PromotedTopic {
+    /// Differs for each topic, and for each of its promotions.
+    pub fn promotion(&self) -> String {
+        format!("{}/{}", self.id.simple(), self.mark.generation)
+    }
+
+    /// Whether the source's topic with this id is the one that was copied. Without ids, nothing shows that it was created again.
+    pub fn has_source(&self, id: Uuid) -> bool {
+        let copied = self.mark.source_topic_id;
+        copied == id || copied.is_nil() || id.is_nil()
+    }
 }
 
 /// `None`: the setting stays.
@@ -121,6 +172,9 @@ pub struct TopicStatus {
     pub name: String,
     pub state: State,
     pub phase: MirrorPhase,
+    /// See [`MirrorTopic::is_in_rollback`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_in_rollback: bool,
     pub partition_count: u32,
     pub lag_records: u64,
     pub lag_seconds: f64,
@@ -228,7 +282,7 @@ pub struct FailoverReport {
     pub offline: Vec<PartitionId>,
 }
 
-/// A group's offset lay beyond the mirror's end.
+/// A group's offset lay beyond the mirror's end, or was newer than the copy of another topic.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Clamp {
     pub group: String,
@@ -236,4 +290,7 @@ pub struct Clamp {
     pub partition: PartitionId,
     pub from: Offset,
     pub to: Offset,
+    /// The group was running here. A member that had read its offset already has kept it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_members: bool,
 }

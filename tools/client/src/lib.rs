@@ -52,6 +52,7 @@ mod new_topic;
 mod numbering;
 mod offsets;
 mod partitioner;
+mod portable_acls;
 mod producer;
 mod reader;
 mod registry;
@@ -107,5 +108,7 @@ pub use retry::{Made, Tries, change, retry, wait_silently};
 pub use security::{Security, SecurityError};
 pub use tiers::{Tail, Tiers, Upload};
 pub use topic::{Partition, Topic};
-pub use transaction::{HeldPartition, ListedTransaction, OpenTransactions, ProducerState, Transaction};
+pub use transaction::{
+    HeldPartition, ListedTransaction, OpenTransactions, ProducerState, Transaction, TransactionWriter,
+};
 pub use usage::{Rate, Sample, Size, Usage};

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use engine::batch::{BatchHeader, CRC_START, crc};
+use kafka_protocol::messages::TransactionalId;
 use types::{ProducerEpoch, ProducerId, Sequence};
 
 /// The place of an idempotent producer in one partition.
@@ -25,15 +26,16 @@ const BASE_SEQUENCE: Range<usize> = 53..57;
 const TRANSACTIONAL_BIT: u8 = 0x10;
 
 impl Numbering {
-    /// Makes a batch this producer's next one, outside of any transaction, and moves on. The batch may come from a log: its records
+    /// Makes a batch this producer's next one, and moves on. The batch may come from a log: its records
     /// stay as they are, also compressed.
-    pub(crate) fn stamp(&mut self, batch: &mut [u8]) {
+    pub(crate) fn stamp(&mut self, batch: &mut [u8], transactional_id: Option<&TransactionalId>) {
         let Some(record_count) = BatchHeader::peek(batch).map(BatchHeader::record_count) else {
             return;
         };
         batch[BASE_OFFSET].fill(0);
         batch[LEADER_EPOCH].copy_from_slice(&(-1_i32).to_be_bytes());
         batch[ATTRIBUTES_LOW] &= !TRANSACTIONAL_BIT;
+        batch[ATTRIBUTES_LOW] |= transactional_id.map_or(0, |_| TRANSACTIONAL_BIT);
         batch[PRODUCER_ID].copy_from_slice(&self.id.0.to_be_bytes());
         batch[PRODUCER_EPOCH].copy_from_slice(&self.epoch.0.to_be_bytes());
         batch[BASE_SEQUENCE].copy_from_slice(&self.sequence.0.to_be_bytes());
@@ -67,7 +69,7 @@ mod tests {
         );
         let (id, epoch, sequence) = (ProducerId(9), ProducerEpoch(0), Sequence(i32::MAX));
         let mut numbering = Numbering { id, epoch, sequence };
-        numbering.stamp(&mut batch);
+        numbering.stamp(&mut batch, None);
         assert_eq!(
             batch,
             built(BatchBuilder::new(Offset(0)).producer(id, epoch, sequence))

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use kafka_protocol::messages::{InitProducerIdRequest, MetadataRequest, ProduceRequest, TopicName};
+use kafka_protocol::messages::{
+    InitProducerIdRequest, MetadataRequest, ProduceRequest, TopicName, TransactionalId,
+};
 use net::produce;
 use reactor::join_all;
 use types::{ErrorCode, ProducerEpoch, ProducerId, Sequence};
@@ -14,6 +16,8 @@ use super::{AskError, Cluster, Numbering, Resource, Topic, refused, retry, text}
 
 /// The last version that names topics instead of giving their ids.
 const VERSION_BY_NAME_MAX: i16 = 12;
+/// Later versions belong to the second protocol of transactions (KIP-890).
+const TRANSACTIONAL_VERSION_MAX: i16 = 11;
 /// Brokers remember this many batches of a producer in each partition, and recognise them when they come again.
 const IN_FLIGHT_MAX: usize = 5;
 /// A larger batch is compared with `max.message.bytes` before it is sent. Above its limit for requests, a broker closes the
@@ -43,6 +47,7 @@ impl Acks {
 pub struct Producer {
     topic: RefCell<Topic>,
     acks: Acks,
+    transactional_id: Option<TransactionalId>,
     /// By partition. Empty unless the producer is idempotent.
     numberings: RefCell<BTreeMap<i32, Numbering>>,
     max_message_bytes: OnceCell<Option<usize>>,
@@ -68,11 +73,20 @@ impl Producer {
             epoch: ProducerEpoch(answer.producer_epoch),
             sequence: Sequence(0),
         };
+        Ok(Producer::numbered(topic, first, None))
+    }
+
+    pub(crate) fn numbered(
+        topic: Topic,
+        first: Numbering,
+        transactional_id: Option<TransactionalId>,
+    ) -> Producer {
         let numberings = topic.partitions.iter().map(|partition| (partition.index, first));
-        Ok(Producer {
+        Producer {
+            transactional_id,
             numberings: RefCell::new(numberings.collect()),
             ..Producer::plain(topic, Acks::All)
-        })
+        }
     }
 
     /// A producer whose retries may store a batch twice.
@@ -80,6 +94,7 @@ impl Producer {
         Producer {
             topic: RefCell::new(topic),
             acks,
+            transactional_id: None,
             numberings: RefCell::default(),
             max_message_bytes: OnceCell::new(),
         }
@@ -121,7 +136,7 @@ impl Producer {
     #[reactor::boxed(?Send)]
     pub async fn send(&self, cluster: &Cluster, partition: i32, batch: BytesMut) -> Result<i64, AskError> {
         let mut next = self.numbering(partition);
-        let batch = stamped(batch, &mut next);
+        let batch = self.stamped(batch, &mut next);
         let offset = self.deliver(cluster, partition, &batch).await?;
         self.numberings
             .borrow_mut()
@@ -147,7 +162,9 @@ impl Producer {
         while batches.len() > 0 {
             let mut next = self.numbering(partition);
             let window = batches.by_ref().take(IN_FLIGHT_MAX);
-            let window: Vec<_> = window.map(|batch| (stamped(batch, &mut next), next)).collect();
+            let window: Vec<_> = window
+                .map(|batch| (self.stamped(batch, &mut next), next))
+                .collect();
             let sends = window
                 .iter()
                 .map(|(batch, _)| self.send_once(cluster, partition, batch));
@@ -236,6 +253,7 @@ impl Producer {
             .with_name(TopicName(text(&self.topic.borrow().name)))
             .with_partition_data(vec![data]);
         let request = ProduceRequest::default()
+            .with_transactional_id(self.transactional_id.clone())
             .with_acks(self.acks.code())
             .with_timeout_ms(cluster.timeout().as_millis() as i32)
             .with_topic_data(vec![topic_data]);
@@ -273,7 +291,11 @@ impl Producer {
 
     async fn ask(&self, cluster: &Cluster, leader: i32, request: &ProduceRequest) -> Result<i64, AskError> {
         let client = cluster.broker(leader).await?;
-        let version = client.version_of::<ProduceRequest>()?.min(VERSION_BY_NAME_MAX);
+        let version_max = self
+            .transactional_id
+            .as_ref()
+            .map_or(VERSION_BY_NAME_MAX, |_| TRANSACTIONAL_VERSION_MAX);
+        let version = client.version_of::<ProduceRequest>()?.min(version_max);
         let answer = cluster.ask_broker_at(leader, version, request).await?;
         let partition = answer
             .responses
@@ -338,11 +360,11 @@ impl Producer {
         }
         Ok(())
     }
-}
 
-fn stamped(mut batch: BytesMut, numbering: &mut Option<Numbering>) -> Bytes {
-    if let Some(numbering) = numbering {
-        numbering.stamp(&mut batch);
+    fn stamped(&self, mut batch: BytesMut, numbering: &mut Option<Numbering>) -> Bytes {
+        if let Some(numbering) = numbering {
+            numbering.stamp(&mut batch, self.transactional_id.as_ref());
+        }
+        batch.freeze()
     }
-    batch.freeze()
 }

@@ -50,6 +50,18 @@ pub fn links_with(image: &ClusterImage, topics: &[String]) -> Result<Vec<MirrorL
     }
 }
 
+/// A promotion would pass over these topics, and report that they take writes.
+pub fn check_no_rollback(image: &ClusterImage, link: &str, topics: &[String]) -> Result<(), Refusal> {
+    let is_named = |name: &str| topics.is_empty() || topics.iter().any(|named| named == name);
+    if !mirror_topics(image, link).any(|(topic, mark)| mark.is_in_rollback && is_named(&topic.name)) {
+        return Ok(());
+    }
+    let message = format!(
+        "A rollback has made topics read-only. Run `ringlog mirror rollback {link}` with --discard or --cancel first."
+    );
+    Err(Refusal::new(ErrorCode::PolicyViolation, message))
+}
+
 fn has_topic(image: &ClusterImage, link: &MirrorLink, topic: &str) -> bool {
     mirror_mark(image, topic).is_some_and(|mark| mark.link_id == link.id)
 }
@@ -63,14 +75,10 @@ fn listed(mut names: impl Iterator<Item = String>) -> String {
     }
 }
 
-/// The link cannot be closed yet, because topics or partitions of the source would stay behind. Clients retry unless an ACL is missing.
+/// The link cannot be closed yet, because topics or partitions of the source would stay behind. Clients retry unless the user must act.
 pub fn lacks_mirrors(problems: Vec<TopicProblem>) -> Refusal {
     // These do not end, and the operator has seen them in the status.
-    let lasting = [
-        ProblemKind::NameTaken,
-        ProblemKind::SourceDeleted,
-        ProblemKind::SourceReplaced,
-    ];
+    let lasting = [ProblemKind::SourceDeleted, ProblemKind::SourceReplaced];
     let Some(first) = problems
         .iter()
         .find(|found| !lasting.contains(&found.problem.kind))
@@ -79,7 +87,7 @@ pub fn lacks_mirrors(problems: Vec<TopicProblem>) -> Refusal {
         return Refusal::new(Refusal::busy().code, message);
     };
     let code = match first.problem.kind {
-        ProblemKind::Denied => ErrorCode::PolicyViolation,
+        ProblemKind::Denied | ProblemKind::NameTaken => ErrorCode::PolicyViolation,
         _ => Refusal::busy().code,
     };
     let message = format!(

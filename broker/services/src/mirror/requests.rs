@@ -10,7 +10,7 @@ use coordinator::VisibleTopics;
 use metadata::controller::MirrorChange;
 use metadata::image::ClusterImage;
 use mirror::status::{Partitions, merge};
-use mirror::{LinkChange, MirrorRequest, MirrorResponse, Refusal};
+use mirror::{LinkChange, MirrorRequest, MirrorResponse, Refusal, RollbackStep};
 use node::{MirrorCall, ServiceJob};
 use reactor::join_all;
 use reactor::mailbox;
@@ -18,9 +18,11 @@ use types::ErrorCode;
 
 use super::catalog::{self, ConfigRefresh, SourceTopics, TopicsOutcome};
 use super::host::Host;
-use super::refusals::{find, invalid, lacks_mirrors, links_with, of_controller, of_source};
+use super::refusals::{
+    check_no_rollback, find, invalid, lacks_mirrors, links_with, of_controller, of_source,
+};
 use super::status::{self, Rounds};
-use super::{local, source, truncation};
+use super::{local, rollback, source, truncation};
 use crate::jobs::{self, JobKind};
 
 /// How long a request creates mirrors. It leaves time for the status within the 30 s of a command.
@@ -42,7 +44,13 @@ pub async fn serve(host: Rc<Host>, calls: mailbox::Receiver<ServiceJob<MirrorCal
 fn kind_of(call: &MirrorCall) -> JobKind {
     match call.request {
         MirrorRequest::Progress { .. } | MirrorRequest::Upkeep { .. } => JobKind::OfBroker,
-        MirrorRequest::Status { .. } | MirrorRequest::Check(_) => JobKind::Question,
+        MirrorRequest::Status { .. } | MirrorRequest::Check(_) | MirrorRequest::Rehearse { .. } => {
+            JobKind::Question
+        }
+        MirrorRequest::Rollback {
+            step: RollbackStep::Describe | RollbackStep::Ends | RollbackStep::CheckDiscard,
+            ..
+        } => JobKind::Question,
         _ => JobKind::Change,
     }
 }
@@ -78,7 +86,12 @@ async fn answer(host: &Host, request: MirrorRequest, visible: &VisibleTopics) ->
             }
             resume(host, &link).await
         }
+        MirrorRequest::Rehearse { link, topics } => {
+            let report = Box::pin(catalog::rehearse(host, &image, &find(&link, &topics)?, topics)).await;
+            Ok(MirrorResponse::Rehearsal(Box::new(report)))
+        }
         MirrorRequest::Promote { link, topics } => {
+            check_no_rollback(&image, &link, &topics)?;
             Box::pin(promote(host, &find(&link, &topics)?, topics)).await
         }
         MirrorRequest::CancelPromotion { link, topics } => {
@@ -90,7 +103,18 @@ async fn answer(host: &Host, request: MirrorRequest, visible: &VisibleTopics) ->
             .await
         }
         MirrorRequest::Failover { link, topics } => {
+            check_no_rollback(&image, &link, &topics)?;
             change(host, &find(&link, &topics)?, MirrorChange::BeginFailover(topics)).await
+        }
+        MirrorRequest::Rollback { link, topics, step } => {
+            Box::pin(rollback::answer(
+                host,
+                &image,
+                &find(&link, &topics)?,
+                topics,
+                step,
+            ))
+            .await
         }
         MirrorRequest::Delete { link } => change(host, &find(&link, &[])?, MirrorChange::DeleteLink).await,
         MirrorRequest::Status {

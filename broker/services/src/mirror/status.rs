@@ -123,10 +123,13 @@ fn recorded(image: &ClusterImage, topic: &TopicImage, mark: MirrorTopic) -> Obse
     }
 }
 
-/// Asks all leaders of the read-only mirrors at the same time. The partitions of one that fails stay without progress.
+/// Asks all leaders at the same time. The partitions of one that fails stay without progress.
 async fn ask_leaders(host: &Host, link: &MirrorLink, mirrors: &mut [ObservedMirror], detail: Detail) {
     let mut led: BTreeMap<BrokerId, Vec<Uuid>> = BTreeMap::new();
-    for mirror in mirrors.iter().filter(|mirror| mirror.mark.phase.is_read_only()) {
+    for mirror in mirrors
+        .iter()
+        .filter(|mirror| mirror.mark.phase.is_read_only() || detail == Detail::Ends)
+    {
         for leader in BTreeSet::from_iter(mirror.partitions.iter().filter_map(|partition| partition.leader)) {
             led.entry(leader).or_default().push(mirror.id);
         }

@@ -89,7 +89,7 @@ async fn replication_factor(cluster: &Cluster, new: NewTopic<'_>, wanted: i16) -
 }
 
 /// Empty if the user may not read them.
-async fn configs(cluster: &Cluster, topic: &str) -> Result<Vec<ConfigEntry>, AskError> {
+pub async fn configs(cluster: &Cluster, topic: &str) -> Result<Vec<ConfigEntry>, AskError> {
     let resource = Resource::Topic(topic.to_owned());
     match client::retry(cluster.timeout(), async || cluster.configs(&resource).await).await {
         Err(error) if !error.is_retriable() => {
@@ -102,7 +102,7 @@ async fn configs(cluster: &Cluster, topic: &str) -> Result<Vec<ConfigEntry>, Ask
     }
 }
 
-fn value<'a>(configs: &'a [ConfigEntry], name: &str) -> Option<&'a str> {
+pub fn value<'a>(configs: &'a [ConfigEntry], name: &str) -> Option<&'a str> {
     configs
         .iter()
         .find(|config| config.name == name)?
@@ -111,7 +111,7 @@ fn value<'a>(configs: &'a [ConfigEntry], name: &str) -> Option<&'a str> {
 }
 
 /// Configs by which the destination will not keep what the source has.
-fn doubts(source: &[ConfigEntry], destination: &[ConfigEntry]) -> Vec<String> {
+pub fn doubts(source: &[ConfigEntry], destination: &[ConfigEntry]) -> Vec<String> {
     let mut doubts = Vec::new();
     if value(destination, TIMESTAMP_TYPE) == Some("LogAppendTime") {
         doubts.push(format!(

@@ -5,9 +5,9 @@
 //! [`schema_ids`] gives the records the ids of the destination's schema registry.
 
 mod checkpoint;
-mod destination;
+pub(crate) mod destination;
 mod link;
-mod repack;
+pub(crate) mod repack;
 mod resume;
 mod schema_ids;
 mod transfer;

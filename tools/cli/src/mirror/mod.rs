@@ -3,11 +3,14 @@
 pub mod check;
 pub mod create;
 pub mod link;
+mod old_cluster;
 pub mod promote;
 pub mod resume;
+mod rollback;
 mod show;
 mod source;
 pub mod status;
+pub mod verify;
 mod wait;
 
 use clap::{Args, Subcommand};
@@ -33,10 +36,17 @@ enum Action {
     /// Show the state, the lag and the problems of links and their topics.
     #[command(visible_alias = "list")]
     Status(status::Status),
+    /// Compare the records, group offsets and ACLs of both clusters. Changes nothing.
+    Verify(verify::Verify),
     /// Make mirrors writable as soon as nothing is missing. Stop the source's producers first.
     Promote(promote::Promote),
     /// Make mirrors writable at once, because the source is gone. Records that are not copied yet are lost.
     Failover(promote::Failover),
+    /// Undo a promotion: bring the new records and the offsets of groups to the old cluster.
+    ///
+    /// The topics become read-only here. Each committed record is appended once, with its partition, timestamp and headers. After a
+    /// failure, Ctrl-C or kill -9, the same command continues. Stop the consumers first.
+    Rollback(rollback::Rollback),
     /// Change the source, the throttle or the topics of a link.
     Alter(link::Alter),
     /// Stop copying for a while.
@@ -55,6 +65,8 @@ impl Mirror {
             Action::Status(action) => action.run(),
             Action::Promote(action) => action.run(),
             Action::Failover(action) => action.run(),
+            Action::Verify(action) => action.run(),
+            Action::Rollback(action) => action.run(),
             Action::Alter(action) => action.run(),
             Action::Pause(action) => action.run(),
             Action::Resume(action) => action.run(),

@@ -46,7 +46,7 @@ impl Resume {
                 .target
                 .print(answer, |_| format!("resumed link {}", self.link));
             // A promotion that a script starts next would fail at a stop that is about to end.
-            Ok(self.await_truncations(&cluster, topics).await)
+            Ok(await_truncations(&cluster, &self.link, topics).await)
         })?;
         if !left.is_empty() {
             output::warn(&format!(
@@ -57,22 +57,22 @@ impl Resume {
         }
         Ok(())
     }
+}
 
-    /// Returns the topics that are still stopped.
-    async fn await_truncations(&self, cluster: &Cluster, mut topics: Vec<String>) -> Vec<String> {
-        // All topics: one that is copied anew is missing for a moment.
-        let request = Status::of(&self.link, &[]);
-        let waiting = async {
-            while !topics.is_empty() {
-                reactor::sleep(ASK_EVERY).await;
-                if let Ok(status) = request.only_link(cluster).await {
-                    topics.retain(|name| is_stopped(&status, name));
-                }
+/// Returns the topics that are still stopped.
+pub(super) async fn await_truncations(cluster: &Cluster, link: &str, mut topics: Vec<String>) -> Vec<String> {
+    // All topics: one that is copied anew is missing for a moment.
+    let request = Status::of(link, &[]);
+    let waiting = async {
+        while !topics.is_empty() {
+            reactor::sleep(ASK_EVERY).await;
+            if let Ok(status) = request.only_link(cluster).await {
+                topics.retain(|name| is_stopped(&status, name));
             }
-        };
-        let _ = reactor::timeout(TRUNCATION_TIMEOUT, waiting).await;
-        topics
-    }
+        }
+    };
+    let _ = reactor::timeout(TRUNCATION_TIMEOUT, waiting).await;
+    topics
 }
 
 fn is_stopped(status: &LinkStatus, name: &str) -> bool {

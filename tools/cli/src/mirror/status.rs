@@ -101,7 +101,7 @@ fn topics(status: &LinkStatus) -> Table {
     let columns = ["TOPIC", "STATE", "PARTITIONS", "STOPPED", "LAG", "LAG-SECONDS"];
     let mut table = Table::new(columns).with_unit(&["LAG"], number::grouped);
     for topic in &status.topics {
-        let ((style, state), lag) = (text::state(topic.state), text::topic_lag(topic));
+        let ((style, state), lag) = (text::topic_state(topic), text::topic_lag(topic));
         table.row([
             json!(topic.name),
             json!(state),
@@ -175,6 +175,7 @@ mod tests {
             problem: None,
             waits_for: None,
             stray_writes: Vec::new(),
+            is_in_rollback: false,
             failover: None,
             partitions: Vec::new(),
         };

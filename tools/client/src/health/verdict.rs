@@ -688,6 +688,7 @@ mod tests {
             problem: None,
             waits_for: None,
             stray_writes: Vec::new(),
+            is_in_rollback: false,
             failover: None,
             partitions: Vec::new(),
         };

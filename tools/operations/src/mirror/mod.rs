@@ -10,9 +10,13 @@ mod promotion;
 mod settings;
 mod status;
 pub mod text;
+pub mod verify;
 
+pub use ask::ask;
 pub use create::{Check, Create};
 pub use link::{Alter, Delete, Pause, Resume};
-pub use promotion::{CancelPromotion, Failover, Progress, Promote, Transition, obstacle, refusal};
+pub use promotion::{
+    CancelPromotion, Failover, Progress, Promote, RehearsePromotion, Transition, obstacle, refusal,
+};
 pub use settings::{Source, parse_config_name, parse_source, parse_throttle};
 pub use status::{Status, read_only_topics};

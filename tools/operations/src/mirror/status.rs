@@ -36,7 +36,7 @@ pub async fn read_only_topics(cluster: &Cluster) -> Result<BTreeMap<String, Stri
             let mirrors = status
                 .topics
                 .into_iter()
-                .filter(|topic| topic.phase.is_read_only());
+                .filter(|topic| topic.phase.is_read_only() || topic.is_in_rollback);
             found.extend(mirrors.map(|topic| (topic.name, status.link.name.clone())));
         }
     }

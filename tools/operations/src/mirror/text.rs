@@ -21,9 +21,17 @@ pub fn state(state: State) -> (Style, &'static str) {
     }
 }
 
+pub fn topic_state(topic: &TopicStatus) -> (Style, &'static str) {
+    match topic.is_in_rollback {
+        true => (Style::Warning, "rollback"),
+        false => state(topic.state),
+    }
+}
+
 pub fn mark(mark: &MirrorTopic) -> String {
     let link = &mark.link;
     match mark.phase {
+        _ if mark.is_in_rollback => format!("read-only since the rollback of link {link}"),
         MirrorPhase::Copying => format!("a read-only mirror of link {link}"),
         MirrorPhase::Promoting => format!("a read-only mirror of link {link}, which is being promoted"),
         MirrorPhase::FailingOver => format!("a read-only mirror of link {link}, which is failing over"),

@@ -50,7 +50,7 @@ pub fn to_json(described: &DescribedTopic) -> Value {
             MirrorPhase::FailingOver => State::FailingOver,
             MirrorPhase::Promoted { .. } => State::Promoted,
         };
-        object["mirror"] = json!({"link": mark.link, "state": state, "read_only": mark.phase.is_read_only()});
+        object["mirror"] = json!({"link": mark.link, "state": state, "read_only": mark.phase.is_read_only() || mark.is_in_rollback});
     }
     object
 }

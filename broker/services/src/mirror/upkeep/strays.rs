@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use client::{Cluster, text};
-use config::{MIRROR, MirrorLink, MirrorPhase, MirrorTopic};
-use kafka_protocol::messages::DescribeConfigsRequest;
-use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use client::Cluster;
+use config::{MirrorLink, MirrorPhase};
 use metadata::controller::{mirror_topics, promotion_ends};
 use metadata::image::ClusterImage;
 use mirror::{Problem, strays};
@@ -16,12 +14,7 @@ use super::source_ends::{self, Isolation};
 use super::task::Upkeep;
 use crate::mirror::host::Host;
 use crate::mirror::local;
-use crate::mirror::source::problem_of;
-
-/// `resource_type` of DescribeConfigs.
-const TOPIC: i8 = 2;
-/// Each asks for one config, so the response is small.
-const TOPICS_PER_REQUEST: usize = 1_000;
+use crate::mirror::source_marks::source_marks;
 
 /// An alarm stays while the source does not answer. The loop of topics reports that failure.
 pub async fn watch(host: &Host, upkeep: &Upkeep) {
@@ -48,7 +41,8 @@ async fn look(
     kept: &mut Option<Cluster>,
 ) -> Result<BTreeMap<String, Strays>, Problem> {
     let source = host.source(link, kept.take()).await?;
-    let promoted = mirror_topics(image, &link.name).filter(|(_, mark)| !mark.phase.is_read_only());
+    let promoted = mirror_topics(image, &link.name)
+        .filter(|(_, mark)| !mark.phase.is_read_only() && !mark.is_in_rollback);
     let promoted = Vec::from_iter(promoted);
     let names = Vec::from_iter(promoted.iter().map(|(topic, _)| &*topic.name));
     let reading = source_ends::read(&source, &names, &[Isolation::Uncommitted]).await?;
@@ -80,40 +74,13 @@ async fn look(
         }
     }
     for (name, source_mark) in source_marks(&source, found.keys().cloned().collect()).await? {
-        if image
-            .topic_id(&name)
-            .is_some_and(|id| strays::is_way_back(&source_mark, id))
+        if let Some((topic, mark)) = promoted.iter().find(|(topic, _)| *topic.name == *name)
+            && strays::is_way_back(&source_mark, topic.id)
+            && !strays::was_promoted_before(source_mark.phase, mark.phase)
         {
             found.remove(&name);
         }
     }
     *kept = (!reading.has_lost_source).then_some(source);
     Ok(found)
-}
-
-/// The marks that these topics have on the source. Only a ringlog cluster has any.
-async fn source_marks(source: &Cluster, names: Vec<String>) -> Result<Vec<(String, MirrorTopic)>, Problem> {
-    let mut marks = Vec::new();
-    for names in names.chunks(TOPICS_PER_REQUEST) {
-        let resources = names.iter().map(|name| {
-            DescribeConfigsResource::default()
-                .with_resource_type(TOPIC)
-                .with_resource_name(text(name))
-                .with_configuration_keys(Some(vec![text(MIRROR)]))
-        });
-        let request = DescribeConfigsRequest::default().with_resources(resources.collect());
-        let response = source
-            .ask_any(&request)
-            .await
-            .map_err(|error| problem_of(&error))?;
-        marks.extend(response.results.iter().filter_map(|result| {
-            let config = result
-                .configs
-                .iter()
-                .find(|config| config.name.as_str() == MIRROR)?;
-            let mark = MirrorTopic::parse(config.value.as_ref()?.as_str()).ok()?;
-            Some((result.resource_name.to_string(), mark))
-        }));
-    }
-    Ok(marks)
 }

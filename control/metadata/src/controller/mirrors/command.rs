@@ -1,5 +1,7 @@
 //! The changes of links and mirrors. Only brokers send them.
 
+use std::collections::BTreeSet;
+
 use config::{MirrorLink, MirrorStop};
 use serde::{Deserialize, Serialize};
 use types::{BrokerId, LeaderEpoch, Offset, PartitionId};
@@ -33,6 +35,10 @@ pub enum MirrorChange {
     DeleteLink,
     /// Creates the mirrors that are missing, and gives existing ones these partitions and configs.
     SyncTopics(Vec<SourceTopic>),
+    /// Makes these local topics read-only in a new leader epoch. If one is still empty then, `SyncTopics` can adopt it.
+    Fence(Vec<Uuid>),
+    /// Lets the fenced topics that were not adopted take writes again.
+    LiftFences,
     /// Gives each partition of a read-only topic at least this leader epoch.
     RaiseEpochs { topic_id: Uuid, least: LeaderEpoch },
     /// The topics get one generation, also those that an earlier promotion has. With all topics, it also closes the link.
@@ -43,6 +49,13 @@ pub enum MirrorChange {
     BeginFailover(Vec<String>),
     /// Makes all these topics writable in one batch, or none of them.
     Complete(Vec<Completion>),
+    /// Lets promoted topics reject records, or take them again.
+    SetRollback {
+        topics: Vec<String>,
+        is_in_rollback: bool,
+    },
+    /// Makes promoted topics mirrors again, and lets them truncate to their ends at the promotion. With all topics, it opens the link.
+    FollowAgain(Vec<String>),
     /// Each stop gets a result of its own. A stop that differs from the recorded one ends the permission to truncate.
     Stop(Vec<(LedPartition, MirrorStop)>),
     /// Permits one truncation to each partition of these topics that is stopped now.
@@ -51,6 +64,8 @@ pub enum MirrorChange {
     Truncated(LedPartition),
     /// Makes these the link's ACLs. Others that the link has added are removed. Each invalid entry gets a result with an error.
     SyncAcls(Vec<AclBinding>),
+    /// The ACLs with these ids count as added by the link from now on.
+    AdoptAcls(BTreeSet<Uuid>),
     /// Sets notes of the link; `None` removes one. The prefixes `stop.` and `ends.` belong to the controller. A note whose key has the
     /// form `KIND.TOPIC_ID` or `KIND.TOPIC_ID.REST`, with the id in Kafka's form or with hyphens, is removed with that topic.
     SetNotes(Vec<(String, Option<String>)>),
@@ -71,6 +86,7 @@ pub struct SourceTopic {
     /// Configs for which [`config::is_local_to_mirror`] holds. They apply only to a new mirror.
     pub local_configs: Vec<(String, String)>,
     /// On the way back: the local topic with this id becomes the mirror.
+    /// For an empty local topic: the id of the fence under which it was empty.
     pub adopts: Option<Uuid>,
 }
 

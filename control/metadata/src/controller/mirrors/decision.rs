@@ -46,6 +46,14 @@ impl Controller {
                 Vec::new()
             }
             (MirrorChange::SyncTopics(topics), Ok(draft)) => self.sync_topics(context, draft, &topics)?,
+            (MirrorChange::Fence(ids), Ok(draft)) => {
+                draft.fence(context, ids);
+                Vec::new()
+            }
+            (MirrorChange::LiftFences, Ok(draft)) => {
+                draft.lift_fences();
+                Vec::new()
+            }
             (MirrorChange::RaiseEpochs { topic_id, least }, Ok(draft)) => {
                 vec![draft.keep_lead(topic_id, least)?]
             }
@@ -53,10 +61,22 @@ impl Controller {
             (MirrorChange::CancelPromotion(names), Ok(draft)) => draft.cancel_promotion(names),
             (MirrorChange::BeginFailover(names), Ok(draft)) => draft.begin_failover(names),
             (MirrorChange::Complete(completions), Ok(draft)) => draft.complete(&completions)?,
+            (
+                MirrorChange::SetRollback {
+                    topics,
+                    is_in_rollback,
+                },
+                Ok(draft),
+            ) => draft.set_rollback(topics, is_in_rollback),
+            (MirrorChange::FollowAgain(names), Ok(draft)) => draft.follow_again(names, context.wall_clock),
             (MirrorChange::Stop(stops), Ok(draft)) => draft.stop(&stops),
             (MirrorChange::AllowTruncation(names), Ok(draft)) => draft.allow_truncation(names),
             (MirrorChange::Truncated(led), Ok(draft)) => vec![draft.truncated(led)?],
             (MirrorChange::SyncAcls(bindings), Ok(draft)) => draft.sync_acls(context, bindings)?,
+            (MirrorChange::AdoptAcls(ids), Ok(draft)) => {
+                draft.adopt_acls(context, &ids);
+                Vec::new()
+            }
             (MirrorChange::SetNotes(notes), Ok(draft)) => {
                 draft.set_notes(notes)?;
                 Vec::new()

@@ -5,7 +5,7 @@ use types::ErrorCode;
 
 use super::draft::{Draft, invalid};
 use super::feature;
-use super::state::{self, LINKS, mirror_link, mirror_topics};
+use super::state::{self, ADOPTS_SETTINGS, LINKS, mirror_link, mirror_topics};
 use crate::controller::decider::Context;
 use crate::controller::error::ApiError;
 use crate::image::ClusterImage;
@@ -31,6 +31,8 @@ pub(super) fn create_link(
         let repeated = MirrorLink {
             id: existing.id,
             is_paused: existing.is_paused,
+            // The end of a drill sets it.
+            is_failback: link.is_failback || existing.is_failback,
             ..link
         };
         if repeated == existing {
@@ -54,6 +56,12 @@ pub(super) fn create_link(
         ..link
     };
     records.push(state::record(&state::link_entry(name), Some(link.to_json())));
+    if link.is_failback {
+        records.push(state::record(
+            &state::note_entry(name, ADOPTS_SETTINGS),
+            Some("true".to_owned()),
+        ));
+    }
     Ok(records)
 }
 
@@ -94,6 +102,15 @@ impl Draft<'_> {
             );
             return Err(ApiError::new(ErrorCode::PolicyViolation, message));
         }
+        if let Some((topic, _)) = mirror_topics(self.image, &link.name).find(|(_, mark)| mark.is_in_rollback)
+        {
+            let message = format!(
+                "Topic {} is read-only since a rollback. Delete it, or run `ringlog mirror rollback {} --cancel` first.",
+                topic.name, link.name
+            );
+            return Err(ApiError::new(ErrorCode::PolicyViolation, message));
+        }
+        self.lift_fences();
         self.remove_notes("");
         self.records
             .push(state::record(&state::link_entry(&link.name), None));

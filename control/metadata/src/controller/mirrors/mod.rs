@@ -9,10 +9,12 @@ mod decision;
 mod draft;
 mod epochs;
 mod feature;
+mod fences;
 mod guards;
 mod links;
 mod notes;
 mod phases;
+mod rollback;
 mod source_checks;
 mod state;
 mod stops;
@@ -21,12 +23,13 @@ mod topics;
 pub use command::{Completion, LedPartition, MirrorChange, MirrorCommand, SYNC_PARTITIONS_MAX, SourceTopic};
 pub(super) use feature::{MIRROR_VERSION, check_level, check_registration, forget_all};
 pub use feature::{MIRROR_VERSION_FEATURE, check_mirror_support, serves_mirrors};
+pub use fences::{fenced_topics, mirror_fence};
 pub(super) use guards::{
     PatternCache, ReservedNames, check_new_partitions, check_writes, least_writable_epoch,
 };
 pub use notes::NOTE_BYTES_MAX;
 pub(super) use notes::forget_topics;
 pub use state::{
-    RecordedStop, mirror_link, mirror_links, mirror_mark, mirror_notes, mirror_stop, mirror_topics,
-    promotion_ends,
+    ADOPTS_SETTINGS, RecordedStop, mirror_link, mirror_links, mirror_mark, mirror_notes, mirror_stop,
+    mirror_topics, promotion_ends,
 };

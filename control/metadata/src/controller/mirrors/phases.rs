@@ -6,6 +6,7 @@
 //! | promoting | `CancelPromotion` | copying | stay |
 //! | copying, promoting | `BeginFailover` | failing over | grow by 1, which fences the appends of fetched batches |
 //! | promoting, failing over | `Complete` | promoted | become one epoch above all of them |
+//! | promoted | `FollowAgain`, in [`super::rollback`] | copying | become one epoch above all of them |
 //!
 //! The topics that one command moves to a phase get the same generation, which no other read-only topic of the link has. By that, a new
 //! controller knows which topics must become writable together.
@@ -187,7 +188,7 @@ impl Draft<'_> {
         }
     }
 
-    fn next_generation(&self) -> u64 {
+    pub(super) fn next_generation(&self) -> u64 {
         let generations = mirror_topics(self.image, &self.link.name).map(|(_, mark)| mark.generation);
         generations.max().unwrap_or(0).saturating_add(1)
     }

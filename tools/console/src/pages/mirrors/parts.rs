@@ -11,7 +11,10 @@ use crate::html::{self, Tone};
 use crate::link::Link;
 
 pub fn state(state: State) -> Markup {
-    let (style, name) = text::state(state);
+    styled(text::state(state))
+}
+
+fn styled((style, name): (Style, &str)) -> Markup {
     html::badge(tone(style), name)
 }
 
@@ -37,8 +40,8 @@ pub fn topics<'a>(topics: impl IntoIterator<Item = &'a TopicStatus>) -> List<'a,
         )
         .word(
             "State",
-            |topic| text::state(topic.state).1,
-            |topic| state(topic.state),
+            |topic| text::topic_state(topic).1,
+            |topic| styled(text::topic_state(topic)),
         )
         .ahead()
         .number(
