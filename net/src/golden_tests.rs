@@ -143,12 +143,14 @@ fn offset_commit() {
                     committed_offset: Offset(99),
                     committed_leader_epoch: LeaderEpoch(4),
                     committed_metadata: Some("meta".into()),
+                    ..Default::default()
                 },
                 OffsetCommitPartition {
                     partition_index: 2,
                     committed_offset: Offset(100),
                     committed_leader_epoch: LeaderEpoch(-1),
                     committed_metadata: None,
+                    ..Default::default()
                 },
             ],
         }],
@@ -202,6 +204,7 @@ fn offset_fetch() {
                     committed_leader_epoch: LeaderEpoch(4),
                     metadata: Some("meta".into()),
                     error_code: ErrorCode::from_code(0),
+                    ..Default::default()
                 }],
             }],
         }],
@@ -243,6 +246,7 @@ fn txn_offset_commit() {
                 committed_offset: Offset(55),
                 committed_leader_epoch: LeaderEpoch(4),
                 committed_metadata: Some("m".into()),
+                ..Default::default()
             }],
         }],
     });

@@ -277,6 +277,7 @@ pub async fn commit_offset(
                 committed_offset: Offset(offset),
                 committed_leader_epoch: LeaderEpoch::NONE,
                 committed_metadata: None,
+                ..Default::default()
             }],
             ..OffsetCommitTopic::default()
         }],

@@ -52,11 +52,14 @@ def fail_over(link, topic, group):
     east, west = link.source, link.target
     east.write(topic, OLD)
     east.write(topic, ["other partition"], 1)
+    link.create().await_equal(topic)
+    east.client.set_offset(group, topic, 10)
+    link.await_offset(group, topic)
     east.client.begin(topic, topic, ["torn"])
     producer = logs.read(east, topic).batches[-1].producer
     # A paused link copies no offsets, so the group is ahead before the records exist.
     east.client.set_offset(group, topic, 14)
-    link.create().await_equal(topic)
+    link.await_equal(topic)
     link.await_offset(group, topic)
     link.wait(lambda: metric(west, "copied_bytes_total", link.name) > sum(map(len, OLD)), "the metric to count the first copy")
     link.pause()
@@ -67,8 +70,8 @@ def fail_over(link, topic, group):
         node.kill()
 
     said = link.run("failover", "--yes")
-    assert f"producer {producer}" in said and "from offset 14 to 11" in said, said
-    same(west.committed(group, topic)[0], 11)
+    assert f"producer {producer}" in said and "from offset 14 to 10" in said, said
+    same(west.committed(group, topic)[0], 10)
     same(west.write(topic, ["west"]), 12)
     link.wait(lambda: same(logs.values(west, topic), [*OLD, "west"]), "the end of the aborted transaction")
     west.client.set_offset(group, topic, 13)

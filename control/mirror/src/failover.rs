@@ -19,7 +19,7 @@ const REPORT_BYTES_MAX: usize = 16 << 10;
 const REPORTS_BYTES_MAX: usize = 1 << 20;
 /// The JSON of a report without entries, and of an entry without its names.
 const EMPTY_BYTES: usize = 80;
-const CLAMP_BYTES: usize = 110;
+const CLAMP_BYTES: usize = 130;
 const ABORTED_BYTES: usize = 34;
 const OFFLINE_BYTES: usize = 11;
 
@@ -77,7 +77,15 @@ pub fn report(
     let counted_again = observed(&report).saturating_sub(observed(&earlier));
     let mut unlisted_count = (earlier.unlisted_count as usize).saturating_sub(counted_again);
     report.clamps = earlier.clamps;
-    report.clamps.extend_from_slice(clamps);
+    let new = Vec::from_iter(
+        clamps
+            .iter()
+            .filter(|clamp| !report.clamps.contains(clamp))
+            .cloned(),
+    );
+    report.clamps.extend(new);
+    // These need the operator, so they must fit.
+    report.clamps.sort_by_key(|clamp| !clamp.has_members);
 
     let bytes_max = (REPORTS_BYTES_MAX / topic_count.max(1)).min(REPORT_BYTES_MAX);
     let mut room = bytes_max.saturating_sub(EMPTY_BYTES);
@@ -108,6 +116,7 @@ mod tests {
 
     fn clamp(group: &str) -> Clamp {
         Clamp {
+            has_members: false,
             group: group.to_owned(),
             topic: "t".to_owned(),
             partition: PartitionId(i32::MAX),

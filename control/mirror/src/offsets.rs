@@ -3,17 +3,16 @@
 //! Each topic of a group either *follows* the source or has *moved*. A topic that follows gets the source's commits, also lower ones.
 //! Nothing is written while the group has members here, or while one of its commits is pending.
 //!
-//! The first look at a topic has no memory, for example after a change of controller. The first matching row decides:
+//! The first look at a topic has no memory, for example after a change of controller. But each commit stores whether it was copied. The
+//! first matching row decides:
 //!
 //! | first look | state | reason |
 //! |---|---|---|
-//! | the link's notes say that the group has moved | moved | |
-//! | there are no local offsets | follows | nothing is overwritten |
 //! | the topic was just adopted, on the way back | follows | the local offsets are from before the failover |
-//! | a local offset is above the source's | moved | a consumer without membership may have committed it |
-//! | a local offset is lower, and the group has had members here | moved | an operator may have rewound it |
-//! | a local offset is lower, and only the source's has a leader epoch | moved | the tools that reset offsets send no epoch |
-//! | otherwise | follows | the copy is behind |
+//! | the link's notes say that the group has moved | moved | |
+//! | the group is a share group | follows | its offsets cannot store their origin, and at worst it repeats records |
+//! | a local commit was not copied, and differs from the source's | moved | a consumer or an operator has written it |
+//! | otherwise | follows | only copies are overwritten |
 //!
 //! Later looks compare both sides with the previous look:
 //!
@@ -44,6 +43,27 @@ pub struct Commit {
     pub offset: Offset,
     pub leader_epoch: LeaderEpoch,
     pub metadata: String,
+    /// `None`: a client has written the commit.
+    pub copied: Option<Copied>,
+}
+
+/// What a copied commit stores beside its offset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Copied {
+    /// A failover moves the group back to this offset, see [`crate::safe_offsets`].
+    pub failover_offset: Offset,
+    /// The commit lies beyond the end of the mirror, so the group's members wait for it.
+    pub is_ahead: bool,
+}
+
+impl Copied {
+    /// The mirrors have all records that the source had at the commit of `offset`.
+    pub fn safe(offset: Offset) -> Copied {
+        Copied {
+            failover_offset: offset,
+            is_ahead: false,
+        }
+    }
 }
 
 pub type Commits = BTreeMap<PartitionId, Commit>;
@@ -54,25 +74,21 @@ pub struct Look {
     pub now: Timestamp,
     /// This cluster expires offsets after this time. `None`: never, as for share groups.
     pub retention_ms: Option<i64>,
-    pub members: LocalMembers,
+    /// The group has members in this cluster.
+    pub has_members: bool,
     /// A local commit is in a transaction, or is not replicated yet. A copied commit would replace it.
     pub has_pending_commit: bool,
     /// The topics for which the source has offsets, by their local ids.
     pub topics: BTreeMap<Uuid, TopicOffsets>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LocalMembers {
-    /// This cluster knows of none.
-    Never,
-    Former,
-    Present,
-}
-
 #[derive(Clone, Debug, Default)]
 pub struct TopicOffsets {
     /// The topic has become a mirror on the way back, and no complete round has followed.
     pub is_adopted: bool,
+    /// Release 0.4.0 may have copied the local commits. A lower one then counts as a copy.
+    pub may_have_unmarked_copies: bool,
+    /// As this cluster must store them.
     pub source: Commits,
     pub local: Commits,
 }
@@ -85,6 +101,7 @@ impl Commit {
             offset: end,
             leader_epoch: LeaderEpoch::NONE,
             metadata: String::new(),
+            copied: None,
         }
     }
 
@@ -111,14 +128,18 @@ impl GroupState {
 
     /// Returns the commits to write, by topic. Until [`GroupState::confirm`], each of them may or may not have been stored.
     pub fn decide(&mut self, look: &Look) -> BTreeMap<Uuid, Commits> {
-        let may_write = look.members != LocalMembers::Present && !look.has_pending_commit;
+        let may_write = !look.has_members && !look.has_pending_commit;
         let (was_moved, mut has_returned) = (self.is_moved(), false);
         for (id, offsets) in &look.topics {
             // A moved group may later get a new mirror. It has no progress there.
             let is_noted = self.is_noted || (was_moved && !offsets.local.is_empty());
-            let first_look = || TopicState::new(offsets, look.members, is_noted);
+            let first_look = || TopicState::new(offsets, is_noted);
             let topic = self.topics.entry(*id).or_insert_with(first_look);
-            topic.compare(offsets, look.members);
+            // After a drill, a known topic is adopted.
+            if !std::mem::replace(&mut topic.is_adopted, offsets.is_adopted) && offsets.is_adopted {
+                *topic = TopicState::new(offsets, false);
+            }
+            topic.compare(offsets, look.has_members);
             if may_write && topic.owner == Owner::Local && topic.is_source_newer && !offsets.is_local_ahead()
             {
                 topic.owner = Owner::Source;
@@ -184,6 +205,8 @@ impl TopicOffsets {
 #[derive(Debug)]
 struct TopicState {
     owner: Owner,
+    /// As at the previous look.
+    is_adopted: bool,
     /// The source has advanced since the last local change.
     is_source_newer: bool,
     /// When all partitions were last written. `None`: unknown, so they may expire soon.
@@ -212,16 +235,16 @@ struct PartitionState {
 }
 
 impl TopicState {
-    fn new(offsets: &TopicOffsets, members: LocalMembers, is_noted: bool) -> TopicState {
-        let may_be_rewound = |(local, source): (&Commit, &Commit)| {
-            let is_reset = source.leader_epoch.is_some() && !local.leader_epoch.is_some();
-            local.offset < source.offset && (members != LocalMembers::Never || is_reset)
+    fn new(offsets: &TopicOffsets, is_noted: bool) -> TopicState {
+        let is_of_client = |(local, source): (&Commit, &Commit)| {
+            source.copied.is_some()
+                && local.copied.is_none()
+                && (local.offset > source.offset
+                    || (local.offset < source.offset && !offsets.may_have_unmarked_copies))
         };
-        let owner = if is_noted {
-            Owner::Local
-        } else if offsets.is_adopted {
+        let owner = if offsets.is_adopted {
             Owner::Adopted
-        } else if offsets.is_local_ahead() || offsets.pairs().any(may_be_rewound) {
+        } else if is_noted || offsets.pairs().any(is_of_client) {
             Owner::Local
         } else {
             Owner::Source
@@ -235,6 +258,7 @@ impl TopicState {
         }
         TopicState {
             owner,
+            is_adopted: offsets.is_adopted,
             is_source_newer: false,
             refreshed_at: None,
             is_refreshing: false,
@@ -243,7 +267,7 @@ impl TopicState {
     }
 
     /// Notes what has changed since the previous look. If both sides have, the local change counts as the later one.
-    fn compare(&mut self, offsets: &TopicOffsets, members: LocalMembers) {
+    fn compare(&mut self, offsets: &TopicOffsets, has_members: bool) {
         for (id, commit) in &offsets.source {
             let previous = self
                 .partitions
@@ -260,12 +284,12 @@ impl TopicState {
         for (id, partition) in &mut self.partitions {
             let found = offsets.local.get(id).map(Commit::fingerprint);
             if partition.sent.take_if(|sent| Some(*sent) == found).is_none() && found != partition.local {
-                has_changed |= found.is_some() || self.owner == Owner::Local;
+                has_changed |= (offsets.local.get(id))
+                    .map_or(self.owner == Owner::Local, |commit| commit.copied.is_none());
             }
             partition.local = found;
         }
-        let is_in_use =
-            members == LocalMembers::Present && self.owner == Owner::Source && !offsets.local.is_empty();
+        let is_in_use = has_members && self.owner == Owner::Source && !offsets.local.is_empty();
         if has_changed || is_in_use {
             self.owner = Owner::Local;
             self.refreshed_at = None;

@@ -28,7 +28,7 @@ pub struct Partition {
 }
 
 impl Topic {
-    pub(super) fn from_metadata(topic: MetadataResponseTopic) -> Result<Topic, AskError> {
+    pub fn from_metadata(topic: MetadataResponseTopic) -> Result<Topic, AskError> {
         let name = topic.name.map(|name| name.0.to_string()).unwrap_or_default();
         if ErrorCode::from_code(topic.error_code) == ErrorCode::UnknownTopicOrPartition {
             return Err(AskError::NoTopic { topic: name });

@@ -39,6 +39,12 @@ crate::structures! {
         committed_leader_epoch: LeaderEpoch [since 6] = LeaderEpoch::NONE,
         committed_metadata: Option<String>,
     }
+    tagged {
+        /// ringlog: a mirror has copied the commit, and a failover moves the group back to this offset.
+        10_000 failover_offset: Offset [since 8] = Offset::NONE,
+        /// ringlog: the copied commit lies beyond the end of the mirror.
+        10_001 is_ahead: bool [since 8],
+    }
 
     pub struct OffsetCommitResponse {
         throttle_time_ms: i32 [since 3],
@@ -110,6 +116,11 @@ crate::structures! {
         committed_leader_epoch: LeaderEpoch [since 5] = LeaderEpoch::NONE,
         metadata: Option<String> = Some(String::new()),
         error_code: ErrorCode,
+    }
+    tagged {
+        /// See [`OffsetCommitPartition::failover_offset`].
+        10_000 failover_offset: Offset [since 6] = Offset::NONE,
+        10_001 is_ahead: bool [since 6],
     }
 
     pub struct OffsetDeleteRequest {

@@ -174,6 +174,7 @@ mod tests {
             commit_timestamp: Timestamp(0),
             expire_timestamp: None,
             topic_id: None,
+            ..Default::default()
         })
     }
 

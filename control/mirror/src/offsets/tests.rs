@@ -25,6 +25,7 @@ fn commit(offset: i64) -> Commit {
         offset: Offset(offset),
         leader_epoch: LeaderEpoch(3),
         metadata: "m".to_owned(),
+        copied: Some(Copied::safe(Offset(offset))),
     }
 }
 
@@ -35,7 +36,7 @@ impl Group {
             look: Look {
                 now: Timestamp(0),
                 retention_ms: Some(RETENTION_MS),
-                members: LocalMembers::Never,
+                has_members: false,
                 has_pending_commit: false,
                 topics: BTreeMap::new(),
             },
@@ -59,7 +60,13 @@ impl Group {
     }
 
     fn local(&mut self, commit: Commit) {
-        self.topic(TOPIC).local.insert(PartitionId(0), commit);
+        self.topic(TOPIC).local.insert(
+            PartitionId(0),
+            Commit {
+                copied: None,
+                ..commit
+            },
+        );
     }
 
     fn change_controller(&mut self) {
@@ -137,17 +144,26 @@ fn progress_and_rewinds_here_survive_a_change_of_controller() {
 
 /// Breaks in production: a group moves while the controller changes, and the new one overwrites it.
 #[test]
-fn a_first_look_overwrites_only_what_can_be_an_older_copy() {
-    let after_round = |local: Commit, members| {
+fn a_first_look_overwrites_no_commit_of_a_client() {
+    for offset in [15, 5] {
         let mut group = Group::at_source(10);
-        group.local(local);
-        group.look.members = members;
-        group.round()
-    };
-    assert_eq!(after_round(commit(15), LocalMembers::Never), 15);
-    assert_eq!(after_round(commit(5), LocalMembers::Former), 5);
-    assert_eq!(after_round(Commit::at_end(Offset(5)), LocalMembers::Never), 5);
-    assert_eq!(after_round(commit(5), LocalMembers::Never), 10);
+        group.local(commit(offset));
+        assert_eq!(group.round(), offset);
+        group.state = GroupState::new(false);
+        group.topic(TOPIC).may_have_unmarked_copies = true;
+        assert_eq!(group.round(), offset.max(10));
+    }
+}
+
+/// Breaks in production: a group that is rewound on the source while the controller changes skips records here.
+#[test]
+fn a_first_look_overwrites_each_copy() {
+    for offset in [150, 10] {
+        let mut group = Group::copied(100);
+        group.change_controller();
+        group.source(offset);
+        assert_eq!(group.round(), offset);
+    }
 }
 
 /// Breaks in production: one timeout ends the copy for a group.
@@ -179,7 +195,7 @@ fn a_group_that_returns_to_the_source_follows_again() {
     let mut group = Group::copied(10);
     group.topic(OTHER_TOPIC).source.insert(PartitionId(0), commit(1));
     group.round();
-    group.look.members = LocalMembers::Present;
+    group.look.has_members = true;
     group.round();
     assert!(group.state.is_moved());
     group.local(commit(15));
@@ -188,7 +204,7 @@ fn a_group_that_returns_to_the_source_follows_again() {
     assert_eq!(group.round(), 15);
     group.source(16);
     assert_eq!(group.round(), 15);
-    group.look.members = LocalMembers::Former;
+    group.look.has_members = false;
     assert_eq!(group.round(), 16);
     assert!(!group.state.is_moved());
 }
@@ -218,12 +234,12 @@ fn an_adopted_topic_loses_its_old_offsets() {
         group.state = GroupState::new(is_noted);
         group.local(commit(50));
         group.topic(TOPIC).is_adopted = true;
-        group.look.members = LocalMembers::Present;
+        group.look.has_members = true;
         assert_eq!(group.round(), 50);
-        group.look.members = LocalMembers::Former;
+        group.look.has_members = false;
         group.round()
     };
-    assert_eq!((adopted(false), adopted(true)), (10, 50));
+    assert_eq!((adopted(false), adopted(true)), (10, 10));
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -265,19 +281,19 @@ proptest! {
         let (mut has_memory, mut is_undisturbed) = (false, true);
         for (step, event) in events.into_iter().enumerate() {
             group.look.now.0 += RETENTION_MS / 20;
-            is_undisturbed &= matches!(event, Event::Source(..) | Event::Round(_));
+            is_undisturbed &= matches!(event, Event::Source(..) | Event::Round(_) | Event::NewController);
             match event {
                 Event::Source(partition, offset) => {
                     let previous = group.topic(TOPIC).source.insert(PartitionId(partition), commit(offset));
                     is_last &= previous.is_some_and(|previous| previous.offset.0 >= offset);
                 }
                 Event::Local(partition, offset) => {
-                    let own = Commit { metadata: step.to_string(), ..commit(offset) };
+                    let own = Commit { metadata: step.to_string(), copied: None, ..commit(offset) };
                     group.topic(TOPIC).local.insert(PartitionId(partition), own);
                     (is_unseen, has_progress) = (true, true);
                 }
-                Event::Members(true) => group.look.members = LocalMembers::Present,
-                Event::Members(false) => group.look.members = LocalMembers::Former,
+                Event::Members(true) => group.look.has_members = true,
+                Event::Members(false) => group.look.has_members = false,
                 Event::NewController => {
                     group.change_controller();
                     has_memory = false;
@@ -289,7 +305,7 @@ proptest! {
                     if is_last || is_ahead {
                         prop_assert!(count == 0 && group.state.is_moved());
                     }
-                    prop_assert!(count == 0 || group.look.members != LocalMembers::Present);
+                    prop_assert!(count == 0 || !group.look.has_members);
                     if is_undisturbed && !matches!(fate, Fate::RequestLost) {
                         let topic = group.topic(TOPIC);
                         prop_assert_eq!(&topic.local, &topic.source);
@@ -299,7 +315,7 @@ proptest! {
                 }
             }
         }
-        group.look.members = LocalMembers::Former;
+        group.look.has_members = false;
         group.round();
         group.topic(TOPIC).source.values_mut().for_each(|source| *source = commit(100));
         prop_assert_eq!(group.round(), 100);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
@@ -12,8 +13,9 @@ use kafka_protocol::messages::offset_fetch_response::{
 use kafka_protocol::messages::{
     GroupId, OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse, TopicName,
 };
+use mirror::offsets::Copied;
 use reactor::join_all;
-use types::{ErrorCode, LeanCollect};
+use types::{ErrorCode, LeanCollect, Offset};
 
 use super::{GroupType, share_offsets};
 use crate::{AskError, Cluster, refused, retry, text};
@@ -31,7 +33,10 @@ const PIPELINED_MAX: usize = 50;
 /// The records of one OffsetCommit are one batch. This is half of Kafka's default for `max.message.bytes`.
 const COMMIT_BYTES_MAX: usize = 512 << 10;
 /// The most that a record of `__consumer_offsets` takes beside its texts.
-const COMMIT_FRAMING_BYTES: usize = 96;
+const COMMIT_FRAMING_BYTES: usize = 112;
+/// ringlog's tagged fields of a partition in OffsetCommit and OffsetFetch.
+const FAILOVER_OFFSET_TAG: i32 = 10_000;
+const AHEAD_TAG: i32 = 10_001;
 
 /// Offsets by topic and partition.
 pub type Offsets = BTreeMap<(String, i32), i64>;
@@ -49,6 +54,8 @@ pub struct Committed {
     pub leader_epoch: Option<i32>,
     /// The consumer's own text.
     pub metadata: String,
+    /// `None` unless a mirror of this cluster has copied the commit.
+    pub copied: Option<Copied>,
     /// As the broker computed it. `None`: the distance to the end of the partition.
     pub(super) lag: Option<i64>,
 }
@@ -74,8 +81,18 @@ impl Committed {
             offset,
             leader_epoch,
             metadata,
+            copied: None,
             lag: None,
         }
+    }
+
+    pub fn with_copied(self, copied: Option<Copied>) -> Committed {
+        Committed { copied, ..self }
+    }
+
+    /// Whether the commit was beyond the end of its mirror when it was copied.
+    pub fn is_ahead(&self) -> bool {
+        self.copied.is_some_and(|copied| copied.is_ahead)
     }
 }
 
@@ -180,7 +197,8 @@ fn commit_requests(group: &str, commits: &Commits) -> Vec<OffsetCommitRequest> {
             .with_partition_index(*index)
             .with_committed_offset(committed.offset)
             .with_committed_leader_epoch(committed.leader_epoch.unwrap_or(-1))
-            .with_committed_metadata(Some(text(&committed.metadata)));
+            .with_committed_metadata(Some(text(&committed.metadata)))
+            .with_unknown_tagged_fields(committed.copied.map(tags_of).unwrap_or_default());
         match topics.last_mut() {
             Some(last) if &*last.name.0 == topic.as_str() => last.partitions.push(partition),
             _ => topics.push(
@@ -199,6 +217,21 @@ fn commit_requests(group: &str, commits: &Commits) -> Vec<OffsetCommitRequest> {
             .with_topics(topics)
     });
     requests.collect()
+}
+
+fn tags_of(copied: Copied) -> BTreeMap<i32, Bytes> {
+    let offset = Bytes::copy_from_slice(&copied.failover_offset.0.to_be_bytes());
+    let mut tags = BTreeMap::from([(FAILOVER_OFFSET_TAG, offset)]);
+    tags.extend(copied.is_ahead.then(|| (AHEAD_TAG, Bytes::from_static(&[1]))));
+    tags
+}
+
+fn copied_of(tags: &BTreeMap<i32, Bytes>) -> Option<Copied> {
+    let offset = tags.get(&FAILOVER_OFFSET_TAG)?[..].try_into().ok()?;
+    Some(Copied {
+        failover_offset: Offset(i64::from_be_bytes(offset)),
+        is_ahead: tags.contains_key(&AHEAD_TAG),
+    })
 }
 
 async fn commits_now(cluster: &Cluster, group: &str) -> Result<Commits, AskError> {
@@ -283,6 +316,7 @@ fn commits(group: OffsetFetchResponseGroup) -> Result<Commits, AskError> {
                     offset: partition.committed_offset,
                     leader_epoch: Some(partition.committed_leader_epoch).filter(|epoch| *epoch >= 0),
                     metadata: partition.metadata.unwrap_or_default().to_string(),
+                    copied: copied_of(&partition.unknown_tagged_fields),
                     lag: None,
                 };
                 commits.insert((topic.name.to_string(), partition.partition_index), committed);

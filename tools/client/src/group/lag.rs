@@ -222,6 +222,7 @@ mod tests {
 
     fn commit(offset: i64, lag: Option<i64>) -> Committed {
         Committed {
+            copied: None,
             offset,
             leader_epoch: None,
             metadata: String::new(),

@@ -58,6 +58,7 @@ pub async fn start_offsets_at(
                                 offset: partition.start_offset,
                                 leader_epoch: Some(partition.leader_epoch),
                                 metadata: String::new(),
+                                copied: None,
                                 lag: Some(partition.lag).filter(|lag| *lag >= 0),
                             };
                             offsets.insert((topic.topic_name.to_string(), index), committed);

@@ -1,4 +1,4 @@
-//! Lowers the offsets of this cluster's groups to the ends of the logs, before a failover makes the topics writable.
+//! Lowers the offsets of this cluster's groups to their safe offsets and the log ends, before a failover makes the topics writable.
 //!
 //! Timeline otherwise: a group has committed 120 on the source, and the mirror ends at 100. Producers write 100 to 130 here, the group
 //! starts at 120, and it never reads 20 records.
@@ -7,7 +7,8 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{AskError, Cluster, Commits, Committed, GroupType, ListedGroup};
+use client::{AskError, Cluster, Commits, Committed, GroupType, ListedGroup, OffsetSpec, Offsets, Topic};
+use mirror::offsets::Copied;
 use mirror::{Clamp, Problem, ProblemKind};
 use types::{ErrorCode, LeanCollect, Offset, PartitionId};
 
@@ -23,8 +24,8 @@ const GROUPS_PER_READ: usize = 32;
 
 type Ends = BTreeMap<(String, PartitionId), Offset>;
 
-/// Returns the offsets that this call has changed, also after a failure, and logs each. A group with members rejects the change, and is
-/// skipped. The result says whether all groups had a coordinator.
+/// Returns the offsets that this call has changed, also after a failure, and logs each. Those of running consumers cannot be changed,
+/// and are marked. The result says whether all groups had a coordinator.
 pub async fn clamp(local: &Cluster, ends: &Ends) -> (Vec<Clamp>, Result<bool, Problem>) {
     let clamping = Clamping {
         ends,
@@ -68,6 +69,10 @@ impl Clamping<'_> {
         if let Some((_, error)) = listing.failures.pop_first() {
             self.fail(error);
         }
+        let starts = match Box::pin(log_starts(local, self.ends)).await {
+            Ok(starts) => starts,
+            Err(error) => return self.fail(error),
+        };
         let batches = batches(listing.groups.values());
         let mut reads: Vec<(i32, GroupType, &[&ListedGroup])> = Vec::new();
         for batch in &batches {
@@ -75,20 +80,30 @@ impl Clamping<'_> {
             reads.extend(chunks.map(|groups| (batch.coordinator, batch.kind, groups)));
         }
         let lower = async |lane: &Lane, (broker, kind, groups): (i32, GroupType, &[&ListedGroup])| {
-            self.lower_all(lane, broker, kind, groups).await
+            self.lower_all(lane, broker, kind, groups, &starts).await
         };
         lanes.for_each(reads, lower).await;
     }
 
-    async fn lower_all(&self, lane: &Lane, broker: i32, kind: GroupType, groups: &[&ListedGroup]) {
+    async fn lower_all(
+        &self,
+        lane: &Lane,
+        broker: i32,
+        kind: GroupType,
+        groups: &[&ListedGroup],
+        starts: &Offsets,
+    ) {
         let ids: Vec<&str> = groups.iter().map(|group| group.id.as_str()).collect();
-        let answers = match lane.cluster.find_commits(broker, kind, &ids).await {
+        let mut answers = match lane.cluster.find_commits(broker, kind, &ids).await {
             Ok(answers) => answers,
             Err(error) => return self.fail(error),
         };
-        for (group, found) in answers {
+        for (group, found) in groups
+            .iter()
+            .filter_map(|group| Some((group, answers.remove(&group.id)?)))
+        {
             let lowered = match found {
-                Ok(found) => self.lower(lane, broker, kind, &group, &found.commits).await,
+                Ok(found) => self.lower(lane, kind, group, &found.commits, starts).await,
                 Err(error) => Err(error),
             };
             if let Err(error) = lowered {
@@ -100,32 +115,44 @@ impl Clamping<'_> {
     async fn lower(
         &self,
         lane: &Lane,
-        broker: i32,
         kind: GroupType,
-        group: &str,
+        listed: &ListedGroup,
         commits: &Commits,
+        starts: &Offsets,
     ) -> Result<(), AskError> {
-        let clamps = beyond(self.ends, group, commits);
+        let (broker, group) = (listed.coordinator, listed.id.as_str());
+        let mut clamps = beyond(self.ends, starts, group, commits);
         if clamps.is_empty() {
             return Ok(());
         }
+        let key = |clamp: &Clamp| (clamp.topic.clone(), clamp.partition.0);
         // Without an epoch and metadata, as `Commit::at_end` explains.
         let lowered = clamps.iter().map(|clamp| {
-            let committed = Committed::new(clamp.to.0, None, String::new());
-            ((clamp.topic.clone(), clamp.partition.0), committed)
+            (
+                key(clamp),
+                Committed::new(clamp.to.0, None, String::new()).with_copied(Some(Copied::safe(clamp.to))),
+            )
         });
-        let lowered: Commits = lowered.lean_collect();
-        let stored = lane.commit(broker, kind, group, &lowered).await;
-        if stored
-            .as_ref()
-            .is_err_and(|error| error.code() == Some(ErrorCode::NonEmptyGroup))
-        {
-            tracing::warn!(
-                group,
-                "cannot clamp the offsets of a group with members: it may skip records"
-            );
-            return Ok(());
+        let mut lowered: Commits = lowered.lean_collect();
+        let has_members = |stored: &Result<(), AskError>| {
+            stored
+                .as_ref()
+                .is_err_and(|error| error.code() == Some(ErrorCode::NonEmptyGroup))
+        };
+        let mut stored = lane.commit(broker, kind, group, &lowered).await;
+        // Old clients do not wait for an offset that is ahead, so each running group is reported.
+        let is_running = listed.has_members() || has_members(&stored);
+        if has_members(&stored) {
+            lowered.retain(|partition, _| commits[partition].is_ahead());
+            stored = match lowered.is_empty() {
+                true => Ok(()),
+                false => lane.commit(broker, kind, group, &lowered).await,
+            };
         }
+        if has_members(&stored) {
+            stored = Ok(());
+        }
+        clamps.iter_mut().for_each(|clamp| clamp.has_members = is_running);
         // Also after an error: the commit may be stored, and then the next pass finds nothing to report.
         let mut known = self.clamps.borrow_mut();
         let known = known.entry(group.to_owned()).or_default();
@@ -138,6 +165,7 @@ impl Clamping<'_> {
                     partition,
                     from = clamp.from.0,
                     to = clamp.to.0,
+                    has_members = is_running,
                     "offset clamped for the failover"
                 );
                 known.push(clamp);
@@ -166,16 +194,32 @@ fn problem_without_group(error: &AskError) -> Problem {
     )
 }
 
-fn beyond(ends: &Ends, group: &str, commits: &Commits) -> Vec<Clamp> {
+async fn log_starts(local: &Cluster, ends: &Ends) -> Result<Offsets, AskError> {
+    let mut names: Vec<&str> = ends.keys().map(|(topic, _)| topic.as_str()).collect();
+    names.dedup();
+    let found = local.metadata(Some(&names)).await?.topics;
+    let topics: Vec<Topic> = found.into_iter().flat_map(Topic::from_metadata).collect();
+    let is_wanted = |topic: &str, index| ends.contains_key(&(topic.to_owned(), PartitionId(index)));
+    local.offsets_now(&topics, is_wanted, OffsetSpec::Earliest).await
+}
+
+fn beyond(ends: &Ends, starts: &Offsets, group: &str, commits: &Commits) -> Vec<Clamp> {
     let clamps = commits.iter().filter_map(|((topic, partition), committed)| {
         let key = (topic.clone(), PartitionId(*partition));
-        let (from, to) = (Offset(committed.offset), *ends.get(&key)?);
-        (to.is_some() && from > to).then(|| Clamp {
+        let (from, end) = (Offset(committed.offset), *ends.get(&key)?);
+        // Below the log start, `auto.offset.reset=latest` would skip all records.
+        let start = Offset(starts.get(&(topic.clone(), *partition)).copied().unwrap_or(0));
+        let to = committed
+            .copied
+            .map_or(from, |copied| copied.failover_offset.max(start))
+            .min(end);
+        (to.is_some() && from != to).then(|| Clamp {
             group: group.to_owned(),
             topic: key.0,
             partition: key.1,
             from,
             to,
+            has_members: false,
         })
     });
     clamps.collect()
@@ -233,7 +277,32 @@ mod tests {
             partition: PartitionId(2),
             from: Offset(120),
             to: Offset(100),
+            has_members: false,
         };
-        assert_eq!(beyond(&ends, "g", &Commits::from(commits)), [expected]);
+        assert_eq!(
+            beyond(&ends, &Offsets::new(), "g", &Commits::from(commits)),
+            [expected]
+        );
+    }
+
+    /// Breaks in production: a group skips input whose output is lost, or is moved below the log start and resets to the end.
+    #[test]
+    fn a_copied_commit_moves_to_its_safe_offset_within_the_log() {
+        let key = ("t".to_owned(), 0);
+        let (ends, starts) = (
+            Ends::from([(("t".to_owned(), PartitionId(0)), Offset(100))]),
+            Offsets::from([(key.clone(), 10)]),
+        );
+        for (offset, safe, expected) in [
+            (90, 90, None),
+            (90, 40, Some(40)),
+            (90, 0, Some(10)),
+            (120, 110, Some(100)),
+        ] {
+            let commit =
+                Committed::new(offset, None, String::new()).with_copied(Some(Copied::safe(Offset(safe))));
+            let clamps = beyond(&ends, &starts, "g", &Commits::from([(key.clone(), commit)]));
+            assert_eq!(clamps.first().map(|clamp| clamp.to.0), expected);
+        }
     }
 }

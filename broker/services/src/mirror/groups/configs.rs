@@ -1,16 +1,19 @@
-//! Copies the group configs that are not set here. It never changes or removes one, because it cannot tell whose it is.
+//! Copies the configs of the groups that have not moved, in the steps of [`QuotaPlan`]. A value that an operator has set here stays.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::{AskError, Cluster, GroupListing, refused, text};
-use config::Owner;
+use config::{MirrorSelection, Owner};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::{DescribeConfigsRequest, ListConfigResourcesRequest};
 use metadata::controller::{
-    IncrementalAlterConfigs, IncrementalAlterConfigsResource, IncrementalOperation, Request, Response,
+    ApiError, IncrementalAlterConfigs, IncrementalAlterConfigsResource, IncrementalOperation, Request,
+    Response, mirror_notes,
 };
-use metadata::image::{ConfigResource, ResourceKind};
+use metadata::image::{ClusterImage, ResourceKind};
 use mirror::Omission;
+use mirror::access::{QuotaId, QuotaPlan};
+use types::LeanCollect;
 
 use super::outcome::{OMISSIONS_MAX, local_problem};
 use super::round::Round;
@@ -24,8 +27,12 @@ const GROUPS_PER_REQUEST: usize = 200;
 const LISTS_GROUPS_SINCE: i16 = 1;
 /// `DYNAMIC_GROUP_CONFIG` in DescribeConfigs.
 const SET_ON_GROUP: i8 = 8;
-/// `SET` in IncrementalAlterConfigs.
+/// The operations of IncrementalAlterConfigs.
 const SET: i8 = 0;
+const DELETE: i8 = 1;
+/// The prefix of the notes, and the entity type in their keys. Both are a data format.
+const NOTES: &str = "config.";
+const GROUP: &str = "group";
 
 #[derive(Default)]
 pub struct ConfigCopier {
@@ -35,8 +42,7 @@ pub struct ConfigCopier {
     omissions: Vec<Omission>,
 }
 
-/// The groups and values of each config. The controller rejects all changes of a group together, so each config gets its own request.
-type Missing = BTreeMap<String, Vec<(String, String)>>;
+type Configs = BTreeMap<QuotaId, String>;
 
 impl ConfigCopier {
     pub async fn copy_if_due(
@@ -74,35 +80,101 @@ async fn copy(
     moved: &BTreeSet<String>,
     omissions: &mut Vec<Omission>,
 ) -> bool {
-    let mut groups = configured(source, listing).await;
+    let notes = mirror_notes(&round.image, &round.link.name, NOTES);
+    let mut noted: Configs = notes
+        .filter_map(|(key, value)| Some((QuotaId::from_note(key)?, value.to_owned())))
+        .lean_collect();
+    let mut groups: BTreeSet<String> = noted.keys().map(|id| group_of(id).to_owned()).lean_collect();
+    groups.extend(configured(source, listing).await);
     groups.retain(|group| round.selection.has_group(group) && !moved.contains(group));
-    for groups in groups.chunks(GROUPS_PER_REQUEST) {
-        let missing = match missing(round, source, groups, omissions).await {
-            Ok(missing) => missing,
+    let (mut wanted, mut described) = (Configs::new(), BTreeSet::new());
+    for groups in Vec::from_iter(groups).chunks(GROUPS_PER_REQUEST) {
+        match read(source, groups, &mut wanted, omissions).await {
+            Ok(groups) => described.extend(groups),
             Err(error) => {
                 round.outcome().fail_at_source(&error);
                 return false;
             }
+        }
+    }
+    noted.retain(|id, _| described.contains(group_of(id)));
+    let applied = apply(
+        round,
+        QuotaPlan::new(&wanted, &present(&round.image), &noted),
+        omissions,
+    )
+    .await;
+    applied
+        .inspect_err(|error| round.outcome().delay(local_problem(error)))
+        .is_ok()
+}
+
+async fn apply(
+    round: &Round<'_>,
+    mut plan: QuotaPlan<String>,
+    omissions: &mut Vec<Omission>,
+) -> Result<(), ApiError> {
+    let notes = |notes: Vec<(QuotaId, Option<String>)>| {
+        Vec::from_iter(notes.into_iter().map(|(id, value)| (id.to_note(NOTES), value)))
+    };
+    local::set_notes(round.main, round.link, &notes(plan.claims)).await?;
+    // The controller rejects all changes of a group together, so each config gets its own request.
+    plan.changes.sort_by(|one, other| one.0.key.cmp(&other.0.key));
+    let by_name = plan.changes.chunk_by(|one, next| one.0.key == next.0.key);
+    for changes in by_name.flat_map(|changes| changes.chunks(GROUPS_PER_REQUEST)) {
+        let Response::IncrementalAlterConfigs(results) = local::control(round.main, request(changes)).await?
+        else {
+            return Err(crate::local::other_response());
         };
-        for (name, values) in missing {
-            match local::control(round.main, setting(&name, values)).await {
-                Ok(Response::IncrementalAlterConfigs(results)) => {
-                    for altered in results {
-                        if let Err(error) = altered.result {
-                            let reason = error.message.unwrap_or_else(|| error.code.to_string());
-                            omissions.push(Omission::of_group(&altered.name, &name, reason));
-                        }
-                    }
-                }
-                Ok(_) => {}
-                Err(error) => {
-                    round.outcome().delay(local_problem(&error));
-                    return false;
-                }
+        for altered in results {
+            if let Err(error) = altered.result {
+                let (name, reason) = (
+                    &changes[0].0.key,
+                    error.message.unwrap_or_else(|| error.code.to_string()),
+                );
+                omissions.push(Omission::of_group(&altered.name, name, reason));
+                plan.notes
+                    .retain(|(id, _)| id.key != *name || group_of(id) != altered.name);
             }
         }
     }
-    true
+    local::set_notes(round.main, round.link, &notes(plan.notes)).await
+}
+
+/// The notes with which the present configs of the selected groups follow the source.
+pub fn adoption_notes(image: &ClusterImage, selection: &MirrorSelection) -> Vec<(String, Option<String>)> {
+    let selected = present(image)
+        .into_iter()
+        .filter(|(id, _)| selection.has_group(group_of(id)));
+    selected
+        .map(|(id, value)| (id.to_note(NOTES), Some(value)))
+        .collect()
+}
+
+fn present(image: &ClusterImage) -> Configs {
+    let groups = image
+        .configs()
+        .filter(|(resource, _)| resource.kind == ResourceKind::Group);
+    let configs = groups.flat_map(|(group, configs)| {
+        configs
+            .iter()
+            .map(|(name, value)| (id_of(&group.name, name), value.clone()))
+    });
+    configs.lean_collect()
+}
+
+fn id_of(group: &str, name: &str) -> QuotaId {
+    QuotaId {
+        entity: BTreeMap::from([(GROUP.to_owned(), Some(group.to_owned()))]),
+        key: name.to_owned(),
+    }
+}
+
+fn group_of(id: &QuotaId) -> &str {
+    id.entity
+        .get(GROUP)
+        .and_then(Option::as_deref)
+        .unwrap_or_default()
 }
 
 /// The groups that may have configs. A source that cannot list them has none for classic groups.
@@ -125,12 +197,13 @@ async fn configured(source: &Cluster, listing: &GroupListing) -> Vec<String> {
     modern.map(|group| group.id.clone()).collect()
 }
 
-async fn missing(
-    round: &Round<'_>,
+/// Returns the groups that the source has described.
+async fn read(
     source: &Cluster,
     groups: &[String],
+    wanted: &mut Configs,
     omissions: &mut Vec<Omission>,
-) -> Result<Missing, AskError> {
+) -> Result<Vec<String>, AskError> {
     let resources = groups.iter().map(|group| {
         DescribeConfigsResource::default()
             .with_resource_type(ResourceKind::Group.id())
@@ -138,7 +211,7 @@ async fn missing(
             .with_configuration_keys(None)
     });
     let request = DescribeConfigsRequest::default().with_resources(resources.collect());
-    let mut missing = Missing::new();
+    let mut described = Vec::new();
     for result in source.ask_any(&request).await?.results {
         let group = result.resource_name.to_string();
         if let Err(error) = refused(
@@ -151,8 +224,8 @@ async fn missing(
                 "the configs",
                 format!("The source rejects {error}."),
             ));
+            continue;
         }
-        let here = round.image.config(&ConfigResource::group(&group));
         for entry in result
             .configs
             .iter()
@@ -161,31 +234,25 @@ async fn missing(
             let name = entry.name.to_string();
             if config::find(Owner::Group, &name).is_none() {
                 omissions.push(Omission::of_group(&group, &name, "ringlog has no such config."));
-            } else if let Some(value) = &entry.value
-                && here.is_none_or(|here| !here.contains_key(&name))
-            {
-                missing
-                    .entry(name)
-                    .or_default()
-                    .push((group.clone(), value.to_string()));
+            } else if let Some(value) = &entry.value {
+                wanted.insert(id_of(&group, &name), value.to_string());
             }
         }
+        described.push(group);
     }
-    Ok(missing)
+    Ok(described)
 }
 
-fn setting(name: &str, values: Vec<(String, String)>) -> Request {
-    let resources = values
-        .into_iter()
-        .map(|(group, value)| IncrementalAlterConfigsResource {
-            resource_type: ResourceKind::Group.id(),
-            name: group,
-            operations: vec![IncrementalOperation {
-                name: name.to_owned(),
-                operation: SET,
-                value: Some(value),
-            }],
-        });
+fn request(changes: &[(QuotaId, Option<String>)]) -> Request {
+    let resources = changes.iter().map(|(id, value)| IncrementalAlterConfigsResource {
+        resource_type: ResourceKind::Group.id(),
+        name: group_of(id).to_owned(),
+        operations: vec![IncrementalOperation {
+            name: id.key.clone(),
+            operation: if value.is_some() { SET } else { DELETE },
+            value: value.clone(),
+        }],
+    });
     Request::IncrementalAlterConfigs(IncrementalAlterConfigs {
         resources: resources.collect(),
         validate_only: false,

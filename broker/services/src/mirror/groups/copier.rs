@@ -16,8 +16,10 @@ use types::LeanCollect;
 use uuid::Uuid;
 
 use super::configs::ConfigCopier;
+use super::ends::CopiedEnds;
 use super::lanes::Lanes;
 use super::listing;
+use super::local_groups;
 use super::notes;
 use super::outcome::GroupsOutcome;
 use super::round::Round;
@@ -28,11 +30,12 @@ use crate::mirror::local;
 /// A shorter outage belongs to any election.
 const QUIET_TIME: Duration = Duration::from_secs(10);
 
-/// Copies the groups of one link. A new one must guess who has written the local offsets, so its owner keeps it as long as it can.
+/// Copies the groups of one link.
 #[derive(Default)]
 pub struct GroupCopier {
     states: RefCell<BTreeMap<String, GroupState>>,
     lanes: OnceCell<Lanes>,
+    ends: CopiedEnds,
     configs: ConfigCopier,
     incomplete_since: Option<Instant>,
 }
@@ -112,7 +115,7 @@ impl GroupCopier {
 
     /// Returns the groups of both clusters, if all brokers have listed theirs.
     async fn copy_offsets(
-        &self,
+        &mut self,
         round: &Round<'_>,
         source: &Cluster,
         local: &Cluster,
@@ -122,6 +125,7 @@ impl GroupCopier {
             round.outcome().fail_at_source(error);
         }
         let groups = source_groups::read(round, source, at_source).await;
+        self.ends.refresh(round, source, local, &groups).await;
         let here = list_here(round, local, &groups).await?;
         for error in here.failures.values() {
             round.outcome().fail_here(None, error);
@@ -140,9 +144,25 @@ impl GroupCopier {
             .await
             .unwrap_or_else(|| round.image.clone());
         let lanes = self.lanes.get_or_init(|| Lanes::beside(local));
-        Writer::new(round, &here, &self.states)
+        Writer::new(round, &here, &self.states, &self.ends)
             .copy(lanes, &image, &groups)
             .await;
+        let follows = |group: &str| {
+            self.states
+                .borrow()
+                .get(group)
+                .is_some_and(|state| !state.is_moved())
+        };
+        Box::pin(local_groups::sweep(
+            round,
+            source,
+            lanes.first(),
+            &here,
+            &groups,
+            &follows,
+        ))
+        .await;
+        round.outcome().has_local_members = here.groups.values().any(|group| group.has_members());
         let ids = at_source.groups.keys().chain(here.groups.keys());
         (at_source.failures.is_empty() && here.failures.is_empty()).then(|| ids.cloned().lean_collect())
     }

@@ -27,6 +27,10 @@ impl Lanes {
         Lanes(lanes.collect())
     }
 
+    pub fn first(&self) -> &Lane {
+        &self.0[0]
+    }
+
     /// Gives each item to the next free lane.
     pub async fn for_each<T>(&self, items: Vec<T>, work: impl AsyncFn(&Lane, T)) {
         let items = RefCell::new(items.into_iter());

@@ -7,15 +7,19 @@
 //! | `listing` | lists the groups of either cluster, and notices missing coordinators |
 //! | `source_groups` | reads the groups of the source |
 //! | `writer`, `lanes` | reads the local offsets, asks the rules, and commits through several connections |
+//! | `ends` | finds the offsets that are safe for a failover |
+//! | `local_groups` | deletes offsets that the source has deleted, and releases those for which members wait |
 //! | `notes` | the facts that survive a change of controller |
 //! | `configs` | group configs |
-//! | `clamp` | lowers offsets to the ends of the logs, for a failover |
+//! | `clamp` | lowers offsets to safe ones, for a failover |
 
 mod clamp;
 mod configs;
 mod copier;
+mod ends;
 mod lanes;
 mod listing;
+mod local_groups;
 mod notes;
 mod outcome;
 mod round;
@@ -24,5 +28,6 @@ mod target;
 mod writer;
 
 pub use clamp::clamp;
+pub use configs::adoption_notes;
 pub use copier::GroupCopier;
 pub use outcome::GroupsOutcome;

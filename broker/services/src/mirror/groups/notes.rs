@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use config::MirrorLink;
-use metadata::controller::{MirrorChange, mirror_notes};
+use metadata::controller::mirror_notes;
 use metadata::image::ClusterImage;
 use mirror::offsets::GroupState;
 use types::LeanCollect;
@@ -17,14 +17,19 @@ use crate::mirror::local;
 const MOVED: &str = "moved.";
 /// The newest `created_ms` of a mirror that a complete round has covered. Only the way back has it.
 const ADOPTED_UNTIL: &str = "adopted.until";
+/// A complete round has found all copied commits marked as such. Release 0.4.0 does not mark them.
+const COPIES_MARKED: &str = "copies.marked";
 /// Every broker keeps the notes in memory: at most about a megabyte.
 const MOVED_MAX: usize = 5_000;
 /// Longer ids are cut. Groups that then share a note all count as moved, which is the safe error.
 const NAME_BYTES_MAX: usize = 200;
-const NOTES_PER_COMMAND: usize = 500;
+/// A cluster that returns from an outage keeps its old members until their sessions end, and their offsets cannot be replaced before.
+/// Kafka's default for the session is 45 s.
+const SESSIONS_END_MS: u64 = 60_000;
 
 #[derive(Debug, Default)]
 pub struct Notes {
+    pub are_copies_marked: bool,
     moved: BTreeSet<String>,
     /// `None`: the link adopts no topics.
     adopted_until_ms: Option<i64>,
@@ -35,6 +40,7 @@ impl Notes {
         let moved = mirror_notes(image, &link.name, MOVED).map(|(name, _)| name.to_owned());
         let until = mirror_notes(image, &link.name, ADOPTED_UNTIL).find_map(|(_, value)| value.parse().ok());
         Notes {
+            are_copies_marked: mirror_notes(image, &link.name, COPIES_MARKED).next().is_some(),
             moved: moved.lean_collect(),
             adopted_until_ms: link.is_failback.then_some(until.unwrap_or(i64::MIN)),
         }
@@ -42,11 +48,6 @@ impl Notes {
 
     pub fn names(&self, group: &str) -> bool {
         self.moved.contains(name_of(group))
-    }
-
-    /// Whether a group may have moved without getting a note.
-    pub fn are_full(&self) -> bool {
-        self.moved.len() >= MOVED_MAX
     }
 
     pub fn is_just_adopted(&self, target: &Target) -> bool {
@@ -96,15 +97,17 @@ pub async fn save(round: &Round<'_>, moved: &BTreeSet<String>) {
         .filter(|target| round.notes.is_just_adopted(target));
     let until_ms = adopted.map(|target| target.mark.created_ms).max();
     let is_complete = round.outcome().has_all_topics();
-    if let Some(until_ms) = until_ms.filter(|_| is_complete) {
+    if is_complete && !round.notes.are_copies_marked && !round.outcome().has_unmarked_copies {
+        changes.push((COPIES_MARKED.to_owned(), Some("true".to_owned())));
+    }
+    let has_members = round.outcome().has_local_members;
+    let have_sessions_ended =
+        |adopted_ms: &i64| !has_members || reactor::wall_ms().abs_diff(*adopted_ms) > SESSIONS_END_MS;
+    if let Some(until_ms) = until_ms.filter(|_| is_complete).filter(have_sessions_ended) {
         changes.push((ADOPTED_UNTIL.to_owned(), Some(until_ms.to_string())));
     }
-    for changes in changes.chunks(NOTES_PER_COMMAND) {
-        let change = MirrorChange::SetNotes(changes.to_vec());
-        if let Err(error) = local::command(round.main, round.link, change).await {
-            round.outcome().delay(local_problem(&error));
-            return;
-        }
+    if let Err(error) = local::set_notes(round.main, round.link, &changes).await {
+        round.outcome().delay(local_problem(&error));
     }
 }
 

@@ -30,6 +30,10 @@ pub struct GroupsOutcome {
     pub omissions: Vec<Omission>,
     /// A connection to the source has failed, so the caller connects anew.
     pub has_lost_source: bool,
+    /// Some group of this cluster has members.
+    pub(super) has_local_members: bool,
+    /// A group that follows had no commit that is marked as copied.
+    pub(super) has_unmarked_copies: bool,
     /// Problems that usually end by themselves.
     pub(super) delays: Vec<Problem>,
 }

@@ -12,14 +12,14 @@ use types::{ErrorCode, LeaderEpoch, LeanCollect, Offset, PartitionId};
 use super::round::Round;
 
 /// Only this many groups are in memory with their offsets for all topics, for each broker of the source.
-const GROUPS_PER_READ: usize = 200;
+pub const GROUPS_PER_READ: usize = 200;
 
 pub struct SourceGroup {
     pub id: String,
     /// `Share`, or `Classic` for all groups that commit offsets.
     pub kind: GroupType,
     pub has_members: bool,
-    /// As this cluster must store them, by the names of the round's targets. Never empty.
+    /// By the names of the round's targets. Never empty.
     pub offsets: BTreeMap<String, Commits>,
 }
 
@@ -39,7 +39,13 @@ pub async fn read(round: &Round<'_>, source: &Cluster, listing: &GroupListing) -
     let found = join_all(batches.iter().map(|batch| read_batch(round, source, batch))).await;
     let mut groups: Vec<SourceGroup> = found.into_iter().flatten().collect();
     // Asked after the offsets. In the other order, a topic could be created again between the two questions.
-    match same_topics(round, source, &groups).await {
+    match same_topics(
+        round,
+        source,
+        groups.iter().flat_map(|group| group.offsets.keys()),
+    )
+    .await
+    {
         Ok(same) => groups.retain_mut(|group| {
             group.offsets.retain(|topic, _| same.contains(topic));
             !group.offsets.is_empty()
@@ -80,6 +86,7 @@ pub fn by_topic(kind: GroupType, commits: client::Commits) -> BTreeMap<String, C
             offset: Offset(committed.offset),
             leader_epoch: leader_epoch.map_or(LeaderEpoch::NONE, LeaderEpoch),
             metadata: committed.metadata,
+            copied: committed.copied,
         };
         topics
             .entry(topic)
@@ -174,13 +181,12 @@ fn source_group(
     })
 }
 
-/// The topics of these groups that the source has neither deleted nor replaced.
-async fn same_topics(
+/// Those of these topics that the source has neither deleted nor replaced.
+pub async fn same_topics(
     round: &Round<'_>,
     source: &Cluster,
-    groups: &[SourceGroup],
+    names: impl Iterator<Item = &String>,
 ) -> Result<BTreeSet<String>, AskError> {
-    let names = groups.iter().flat_map(|group| group.offsets.keys());
     let names: BTreeSet<&str> = names.map(String::as_str).lean_collect();
     if names.is_empty() {
         return Ok(BTreeSet::new());

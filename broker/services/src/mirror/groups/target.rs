@@ -84,6 +84,7 @@ mod tests {
                 phase: MirrorPhase::Copying,
                 generation: 0,
                 created_ms: 0,
+                is_in_rollback: false,
                 own_producer_ids_below: ProducerId(0),
             },
             partition_count: 3,
@@ -98,6 +99,7 @@ mod tests {
             offset: Offset(offset),
             leader_epoch: LeaderEpoch(4),
             metadata: "m".to_owned(),
+            copied: None,
         };
         let stored = |target: &Target, index, offset| target.commit_for(PartitionId(index), commit(offset));
         let (copying, promoted) = (target(None), target(Some(vec![Offset(10), Offset::NONE])));

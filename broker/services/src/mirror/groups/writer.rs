@@ -11,10 +11,11 @@ use client::{AskError, Committed, FoundCommits, GroupListing, GroupType};
 use coordinator::partition_for;
 use metadata::controller::InternalTopic;
 use metadata::image::ClusterImage;
-use mirror::offsets::{Commits, GroupState, LocalMembers, Look, TopicOffsets};
+use mirror::offsets::{Commits, GroupState, Look, TopicOffsets};
 use types::{LeanCollect, PartitionId, Timestamp};
 use uuid::Uuid;
 
+use super::ends::CopiedEnds;
 use super::lanes::{Lane, Lanes};
 use super::outcome::local_problem;
 use super::round::Round;
@@ -34,6 +35,7 @@ pub struct Writer<'a> {
     /// The groups of this cluster.
     listing: &'a GroupListing,
     states: &'a RefCell<BTreeMap<String, GroupState>>,
+    ends: &'a CopiedEnds,
     failed_brokers: RefCell<BTreeSet<i32>>,
 }
 
@@ -42,11 +44,13 @@ impl<'a> Writer<'a> {
         round: &'a Round<'a>,
         listing: &'a GroupListing,
         states: &'a RefCell<BTreeMap<String, GroupState>>,
+        ends: &'a CopiedEnds,
     ) -> Writer<'a> {
         Writer {
             round,
             listing,
             states,
+            ends,
             // The members of their groups are unknown.
             failed_brokers: RefCell::new(listing.failures.keys().copied().lean_collect()),
         }
@@ -160,7 +164,7 @@ impl<'a> Writer<'a> {
                 let epoch = commit.leader_epoch.is_some().then_some(commit.leader_epoch.0);
                 commits.insert(
                     (name.clone(), partition.0),
-                    Committed::new(commit.offset.0, epoch, commit.metadata),
+                    Committed::new(commit.offset.0, epoch, commit.metadata).with_copied(commit.copied),
                 );
             }
         }
@@ -179,19 +183,24 @@ impl<'a> Writer<'a> {
     fn decide(&self, group: &SourceGroup, found: FoundCommits) -> BTreeMap<Uuid, Commits> {
         let round = self.round;
         let mut local = by_topic(group.kind, found.commits);
-        let topics = group.offsets.iter().map(|(name, source)| {
-            let target = &round.targets[name];
+        let topics = group.offsets.keys().map(|name| {
+            let (target, local) = (&round.targets[name], local.remove(name).unwrap_or_default());
             let offsets = TopicOffsets {
                 is_adopted: round.notes.is_just_adopted(target),
-                source: source.clone(),
-                local: local.remove(name).unwrap_or_default(),
+                may_have_unmarked_copies: !round.notes.are_copies_marked,
+                source: self.ends.commits(round, group, name, &local),
+                local,
             };
             (target.id, offsets)
         });
         let look = Look {
             now: Timestamp(reactor::wall_ms()),
             retention_ms: (group.kind != GroupType::Share).then_some(round.retention_ms),
-            members: self.members_of(&group.id),
+            has_members: self
+                .listing
+                .groups
+                .get(&group.id)
+                .is_some_and(|listed| listed.has_members()),
             has_pending_commit: found.has_pending,
             topics: topics.lean_collect(),
         };
@@ -214,25 +223,18 @@ impl<'a> Writer<'a> {
             ),
             _ => {}
         }
-        if look.members != LocalMembers::Present && !state.is_moved() {
+        if !look.has_members && !state.is_moved() {
             let mut outcome = round.outcome();
             outcome.copied_count += 1;
+            let is_marked = |topic: &TopicOffsets| topic.local.values().any(|commit| commit.copied.is_some());
+            outcome.has_unmarked_copies |=
+                group.kind != GroupType::Share && !look.topics.values().all(is_marked);
             if look.has_pending_commit {
                 let problem = local_problem(&format!("group {id} has a commit that has not ended"));
                 outcome.confine(id, group.offsets.keys(), |outcome| outcome.delay(problem));
             }
         }
         writes
-    }
-
-    fn members_of(&self, group: &str) -> LocalMembers {
-        match self.listing.groups.get(group) {
-            Some(listed) if listed.has_members() => LocalMembers::Present,
-            // A copied commit creates a group without a protocol type, unless it is a share group.
-            Some(listed) if !listed.protocol_type.is_empty() && !listed.is_share() => LocalMembers::Former,
-            _ if self.round.notes.are_full() => LocalMembers::Former,
-            _ => LocalMembers::Never,
-        }
     }
 }
 

@@ -32,6 +32,9 @@ wire::structures! {
     }
     tagged {
         0 topic_id: Option<Uuid> as OrNone [since 4],
+        /// See [`wire::messages::OffsetCommitPartition::failover_offset`]. Kafka and earlier releases skip both tags.
+        10_000 failover_offset: Offset [since 4] = Offset::NONE,
+        10_001 is_ahead: bool [since 4],
     }
 }
 

@@ -34,6 +34,7 @@ fn committed(version: i16) -> OffsetCommitValue {
         commit_timestamp: Timestamp(1_700_000_000_123),
         expire_timestamp: (version == 1).then_some(Timestamp(1_700_000_099_999)),
         topic_id: None,
+        ..Default::default()
     }
 }
 

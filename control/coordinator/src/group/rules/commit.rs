@@ -17,6 +17,7 @@ use crate::group::refuse;
 use crate::{RequestContext, Token};
 
 use super::heartbeat::renew_session;
+use super::mirrored::replaces_withheld;
 
 /// First version that gets GROUP_ID_NOT_FOUND. Older versions get ILLEGAL_GENERATION.
 const GROUP_ID_NOT_FOUND_SINCE: i16 = 9;
@@ -64,6 +65,7 @@ pub(in crate::group) fn commit(
     };
     let may_commit = match check(coordinator, &request.group_id, &committer, unknown_group) {
         Ok(may_commit) => may_commit,
+        Err(ErrorCode::UnknownMemberId) if replaces_withheld(coordinator, &request) => MayCommit::All,
         Err(code) => {
             let answer = refuse::offset_commit(&request.topics, code);
             return coordinator.out.respond(token, Response::OffsetCommit(answer));
@@ -240,6 +242,8 @@ fn records_for(
                         commit_timestamp: coordinator.out.now.wall,
                         expire_timestamp,
                         topic_id: given_id,
+                        failover_offset: partition.failover_offset,
+                        is_ahead: partition.is_ahead,
                     }),
                 });
                 ErrorCode::None

@@ -2,6 +2,7 @@
 
 use uuid::Uuid;
 
+use super::mirrored::is_withheld;
 use crate::Token;
 use crate::group::consumer::offsets;
 use crate::group::coordinator::GroupCoordinator;
@@ -106,13 +107,17 @@ impl GroupOffsets<'_> {
         // retries until the transaction has ended, or the record is committed.
         if self.require_stable
             && (offsets.is_in_transaction(self.group, topic, index)
-                || appends.has_offset_in_flight(self.group, topic, index))
+                || appends.has_offset_in_flight(self.group, topic, index)
+                || committed
+                    .is_some_and(|committed| is_withheld(self.coordinator, self.group, topic, committed)))
         {
             answer.error_code = ErrorCode::UnstableOffsetCommit;
         } else if let Some(committed) = committed {
             answer.committed_offset = committed.value.offset;
             answer.committed_leader_epoch = committed.value.leader_epoch;
             answer.metadata = Some(committed.value.metadata.clone());
+            answer.failover_offset = committed.value.failover_offset;
+            answer.is_ahead = committed.value.is_ahead;
         }
         answer
     }

@@ -9,5 +9,6 @@ pub(super) mod fetch;
 pub(super) mod heartbeat;
 pub(super) mod join;
 pub(super) mod leave;
+mod mirrored;
 pub(super) mod rebalance;
 pub(super) mod sync;

@@ -485,6 +485,7 @@ pub(super) fn commit_topics(topic: &str, partition: i32, offset: i64) -> Vec<Off
             committed_offset: Offset(offset),
             committed_leader_epoch: LeaderEpoch(3),
             committed_metadata: None,
+            ..Default::default()
         }],
     }]
 }
