@@ -42,15 +42,16 @@ pub struct Policy {
 impl Policy {
     pub fn new(mode: Mode, topic: &TopicConfig, remote: &RemoteConfig) -> Policy {
         let is_tiered = mode == Mode::Tiered;
-        // The list of a backup follows the log start, which the log's own retention moves.
-        let expires = is_tiered && topic.cleanup_policy.delete;
+        // The list of a backup follows the log start, which the log's own retention moves. That of a mirror follows its source.
+        let is_mirror = topic
+            .mirror
+            .as_ref()
+            .is_some_and(|mark| mark.phase.is_read_only());
+        let expires = is_tiered && topic.cleanup_policy.delete && !is_mirror;
         Policy {
             mode,
             is_copy_disabled: mode == Mode::Off || (is_tiered && topic.remote.is_copy_disabled),
-            is_mirror: topic
-                .mirror
-                .as_ref()
-                .is_some_and(|mark| mark.phase.is_read_only()),
+            is_mirror,
             retention_ms: topic.retention_ms.filter(|_| expires),
             retention_bytes: topic.retention_bytes.filter(|_| expires),
             copy_lag_ms: if is_tiered {
