@@ -81,7 +81,7 @@ def gap(scene):
 
 
 def stale(scene):
-    """a pause longer than delete.retention.ms stops a compacted partition, and its new copy lacks the deleted key"""
+    """a pause longer than delete.retention.ms stops a compacted partition, and its new copy lacks the deleted key and keeps its groups"""
     source = scene.lab.kafka
     topic = source.create("stale", **COMPACTED)
     source.write(topic, [("deleted", "x"), ("kept", "y")])
@@ -103,10 +103,14 @@ def stale(scene):
     link.await_problem("stale", topic)
     assert "deleted" in logs.last_values(link.target, topic)
     source.client.set_config(topic, "delete.retention.ms", None)
+    link.target.client.set_offset("stale-moved", topic, 2)
     link.run("resume", "--truncate", "--yes")
     link.wait(lambda: same(link.target.end(topic), source.end(topic)), "the new copy")
     link.await_same_keys(topic)
-    same(sorted(logs.last_values(link.target, topic)), ["filler", "kept"])
+    for _ in link.target.nodes:
+        link.target.move_leader(topic)
+        link.wait(lambda: same(sorted(logs.last_values(link.target, topic)), ["filler", "kept"]), "the keys of each replica")
+    same(link.target.committed("stale-moved", topic)[0], 2)
 
 
 def name_taken(scene):

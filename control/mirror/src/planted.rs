@@ -12,5 +12,7 @@ types::planted_bugs! {
         ReplacedSourceFollowed,
         /// A promotion ends before all in-sync replicas have the source's end.
         PromotedWhileBehind,
+        /// A compacted mirror only truncates, although its removed records have replaced older values.
+        CompactedMirrorTruncated,
     }
 }

@@ -6,6 +6,7 @@ use std::io;
 use std::path::PathBuf;
 use std::rc::Rc;
 
+use engine::log::Purge;
 use node::log_dirs::{Truncated, reserved_bytes};
 use types::{LeaderEpoch, Offset, TopicIdPartition};
 
@@ -83,8 +84,70 @@ pub async fn start_empty_at(
     repair::write_checkpoint(shard, partition).await
 }
 
-/// Saves the records that `change` removes, stops serving, and truncates the log. Returns the file, if there were such records. The
-/// replica leads again in the next leader epoch, for which the caller asks the controller.
+/// What becomes of the records that a truncation removes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Removed {
+    Saved,
+    Discarded,
+}
+
+/// Removes the records from `to` on, which the source lacks. If compaction may have removed older values of their keys, only a new copy
+/// makes both logs equal.
+pub async fn truncate_diverged(
+    shard: &Rc<Shard>,
+    partition: &Rc<Partition>,
+    epoch: LeaderEpoch,
+    to: Offset,
+) -> Result<(), RepairError> {
+    let log = &partition.log;
+    if !may_be_compacted_beyond(partition, to) {
+        truncate_leader(shard, partition, epoch, Change::TruncateTo(to), Removed::Saved).await?;
+        // Compaction has relied on the removed markers, and the source may end these transactions the other way.
+        if !(log.has_open_transactions() && may_be_compacted_beyond(partition, log.last_stable_offset())) {
+            return Ok(());
+        }
+    }
+    tracing::warn!(topic = %partition.topic, partition = partition.id.partition.0, diverged_at = %to,
+        "copying a mirror anew: compaction may have removed values that its source still has");
+    copy_anew(shard, partition, epoch, Removed::Saved).await
+}
+
+/// Compaction reads only closed segments. Its own progress does not decide, because a crash can forget it.
+pub(super) fn may_be_compacted_beyond(partition: &Partition, offset: Offset) -> bool {
+    let log = &partition.log;
+    let is_closed = log.cleanable_end() > offset || log.segments_from(offset).len() > 1;
+    (partition.config().cleanup_policy.compact && is_closed) || log.cleaned_offset() > Some(offset)
+}
+
+/// Empties the log. The new copy has the same epochs, so a purge tells the followers that are away to discard their logs, too.
+pub async fn copy_anew(
+    shard: &Rc<Shard>,
+    partition: &Rc<Partition>,
+    epoch: LeaderEpoch,
+    removed: Removed,
+) -> Result<(), RepairError> {
+    let earlier = partition
+        .log
+        .last_purge()
+        .map_or(Offset::ZERO, |purge| purge.below);
+    let purge = Purge {
+        below: partition.log.end_offset().next().max(earlier),
+        id: reactor::random_u64(),
+    };
+    truncate_leader(
+        shard,
+        partition,
+        epoch,
+        Change::AfterPurge {
+            purge,
+            start: Offset::ZERO,
+        },
+        removed,
+    )
+    .await
+}
+
+/// Stops serving, and truncates the log. The replica leads again in the next leader epoch, for which the caller asks the controller.
 ///
 /// After a crash in between, the stop is still recorded. The next leader repeats the truncation, or finds it done. Followers truncate
 /// their logs by their epochs in either case.
@@ -93,7 +156,8 @@ pub async fn truncate_leader(
     partition: &Rc<Partition>,
     epoch: LeaderEpoch,
     change: Change<'_>,
-) -> Result<Option<PathBuf>, RepairError> {
+    removed: Removed,
+) -> Result<(), RepairError> {
     let log = &partition.log;
     // No compaction may replace the segments between the copy and the truncation.
     let _busy = repair::acquire(shard, partition).await?;
@@ -106,7 +170,10 @@ pub async fn truncate_leader(
     let check = || check_truncation(partition, epoch, end, new_end);
     check()?;
     // The replica serves during the copy. So a full disk leaves everything as it was.
-    let saved = save(shard, partition, removed_from, || check().is_ok()).await;
+    let saved = match removed {
+        Removed::Saved => save(shard, partition, removed_from, || check().is_ok()).await,
+        Removed::Discarded => Ok(None),
+    };
     if let Err(error) = check() {
         if let Ok(Some(path)) = saved {
             saved_records::discard(path).await;
@@ -124,7 +191,8 @@ pub async fn truncate_leader(
     };
     let truncated = repair::change_log(shard, partition, change).await;
     let new_end = truncated.inspect_err(|_| shard.disk_failed(partition))?;
-    if new_end < end {
+    // A new copy brings the same offsets again, so consumers must keep their positions.
+    if new_end < end && !matches!(change, Change::AfterPurge { .. }) {
         partition.set_truncated(Some(Truncated {
             end: new_end,
             last_epoch,
@@ -134,8 +202,7 @@ pub async fn truncate_leader(
         tracing::warn!(topic = %partition.topic, partition = partition.id.partition.0, %end, %new_end, file = %path.display(),
             "truncated a mirror to follow its source; the file has the removed records");
     }
-    repair::write_checkpoint(shard, partition).await?;
-    Ok(saved)
+    repair::write_checkpoint(shard, partition).await
 }
 
 /// Whether the log, which ended at `end`, may still be truncated.

@@ -16,6 +16,7 @@ use node::log_dirs::{DirIndex, DirectoryError};
 use tiered::format::Indexes;
 use types::{BrokerId, LeaderEpoch, Offset, TopicIdPartition, TopicPartition};
 
+use super::mirror::may_be_compacted_beyond;
 use super::refetch::{Refetch, RefetchError};
 use crate::partition::{Busy, Partition};
 use crate::shard::Shard;
@@ -82,6 +83,9 @@ pub async fn repair(
     action: FollowerAction,
 ) -> Result<(), RepairError> {
     let change = match action {
+        FollowerAction::TruncateTo(to) if has_diverged_keys(shard, partition, to) => {
+            Change::StartOverAt(partition.log.start_offset())
+        }
         FollowerAction::TruncateTo(to) => Change::TruncateTo(to),
         FollowerAction::StartOverAt(start) | FollowerAction::StartOverWith { start, .. } => {
             Change::StartOverAt(start)
@@ -97,6 +101,19 @@ pub async fn repair(
         }
     };
     apply(shard, partition, epoch, change).await
+}
+
+/// Whether a compacted mirror must give up committed records. Each replica compacts by itself, so this one may have removed the earlier
+/// values of their keys. It is out of the ISR then, and may copy the whole log.
+fn has_diverged_keys(shard: &Shard, partition: &Partition, to: Offset) -> bool {
+    let (config, image) = (partition.config(), shard.image());
+    let state = image.partition(partition.id.topic_id, partition.id.partition);
+    config.mirror.is_some()
+        && state.is_some_and(|state| {
+            !state.isr.contains(&shard.node.id) && !state.eligible_leader_replicas.contains(&shard.node.id)
+        })
+        && ((config.cleanup_policy.compact && to < partition.log.high_watermark())
+            || may_be_compacted_beyond(partition, to))
 }
 
 /// Changes the log of a replica that does not lead in `epoch`. Waits until no other task uses the log.

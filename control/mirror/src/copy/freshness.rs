@@ -29,6 +29,11 @@ pub(super) struct Freshness {
     is_complete: bool,
     /// The first copy is over.
     has_been_complete: bool,
+    /// When this broker last saw the log empty, so that a first copy began.
+    empty_at: Option<Instant>,
+    has_had_records: bool,
+    /// The present first copy replaces records of an earlier one.
+    is_repeated: bool,
     is_interrupted: bool,
     /// The longest interruption, and the end of the last one, until the mirror has the records of that time.
     interruption: Option<(Duration, Instant)>,
@@ -59,6 +64,9 @@ impl Freshness {
             marks: VecDeque::new(),
             is_complete: false,
             has_been_complete: false,
+            empty_at: None,
+            has_had_records: false,
+            is_repeated: false,
             is_interrupted: true,
             interruption: None,
             takeover: None,
@@ -78,7 +86,9 @@ impl Freshness {
     /// A fetch has succeeded. `held` are the offsets of the mirror's log.
     pub fn handle_fetched(&mut self, now: Instant, source_end: Offset, held: Range<Offset>) {
         // A mirror without records has no key that a missed tombstone would have deleted. It begins a first copy.
+        self.has_had_records |= !held.is_empty();
         if held.is_empty() {
+            (self.empty_at, self.is_repeated) = (Some(now), self.has_had_records);
             (self.interruption, self.takeover, self.has_been_complete) = (None, None, false);
         } else if self.is_interrupted {
             match self.heard_at {
@@ -175,17 +185,26 @@ impl Freshness {
         }
     }
 
-    /// Whether a hole in the next records may have had a tombstone or a marker that the mirror needs. The backlog of the first copy
-    /// does not count: a new copy would take as long. `before` is the timestamp of a batch of these records that precedes the hole.
+    /// Whether a hole in the next records may have had a tombstone or a marker that the mirror needs. `before` is the timestamp
+    /// of a batch of these records that precedes the hole.
     pub fn may_be_stale(&self, now: Instant, delete_retention: Duration, before: Timestamp) -> bool {
         // The missing records are younger than all before them. So the time for which the topic was idle does not count.
-        let takeover = self
-            .takeover
-            .zip(self.newest_ms)
-            .map(|(at, newest_ms)| self.age(newest_ms.max(before.0), at));
+        let taken_over = self.takeover.zip(self.newest_ms);
+        let age_at = |newest_ms: i64, at| self.age(newest_ms.max(before.0), at);
+        let takeover = taken_over.map(|(at, newest_ms)| age_at(newest_ms, at));
         let interruption = self.interruption.map(|(longest, _)| longest).max(takeover);
+        let backlog = match (taken_over, self.empty_at) {
+            (Some((_, newest_ms)), _) => age_at(newest_ms, now),
+            (None, Some(empty_at)) => self.lag(now).min(now.saturating_since(empty_at)),
+            (None, None) => self.lag(now),
+        };
         interruption > Some(delete_retention.max(INTERRUPTION_MIN))
-            || (self.has_been_complete && self.lag(now) > delete_retention.max(BACKLOG_MIN))
+            || backlog > delete_retention.max(BACKLOG_MIN)
+    }
+
+    /// Whether this broker has begun the log's first copy, and has neither ended nor repeated it.
+    pub fn is_first_attempt(&self) -> bool {
+        self.empty_at.is_some() && !self.has_been_complete && !self.is_repeated
     }
 
     /// The time from a timestamp to an instant; zero if the timestamp is later.

@@ -113,4 +113,6 @@ pub enum Action {
 pub enum Truncation {
     To(Offset),
     StartOverAt(Offset),
+    /// All replicas discard their logs, and the whole partition is copied again.
+    CopyAnew,
 }

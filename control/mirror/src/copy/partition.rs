@@ -95,6 +95,15 @@ const DOUBLINGS_MAX: u32 = 6;
 /// Elections and restarts on the source cause failures for some seconds, which are no problem yet. A guess.
 const TOLERATED_FOR: Duration = Duration::from_secs(3);
 
+/// By the names that Kafka Streams gives them. Those of joins on foreign keys have no common suffix.
+fn is_repartition_topic(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    let is_of_join = ["-subscription-registration-", "-subscription-response-"]
+        .iter()
+        .any(|part| name.contains(part));
+    name.ends_with("-repartition") || (is_of_join && name.ends_with("-topic"))
+}
+
 impl PartitionCopy {
     /// `earlier`: this broker has led the partition until now, so its knowledge of the lag stays.
     pub fn new(now: Instant, wall_ms: i64, terms: Terms, earlier: Option<&PartitionCopy>) -> PartitionCopy {
@@ -244,7 +253,18 @@ impl PartitionCopy {
                 Some(Truncation::StartOverAt(source_start))
             }
             MirrorStop::Diverged { common_end, .. } if is_permitted => common_end.map(Truncation::To),
+            MirrorStop::Stale { .. } if is_permitted => Some(Truncation::CopyAnew),
             MirrorStop::Gap { .. } | MirrorStop::Diverged { .. } | MirrorStop::Stale { .. } => None,
+        }
+    }
+
+    /// Whether the stop ends without an operator, because its truncation removes nothing of value: Kafka Streams has purged records that
+    /// it had processed, or a first copy was too slow and has not been repeated yet.
+    pub fn ends_stop_itself(&self, topic: &str) -> bool {
+        match self.stop() {
+            Some(MirrorStop::Gap { .. }) => is_repartition_topic(topic),
+            Some(MirrorStop::Stale { .. }) => self.freshness.is_first_attempt(),
+            Some(MirrorStop::Diverged { .. }) | None => false,
         }
     }
 

@@ -14,6 +14,14 @@ pub fn stop_problem(stop: MirrorStop) -> Problem {
         MirrorStop::Diverged {
             end,
             common_end: Some(common_end),
+        } if !end.is_some() => Problem::new(
+            ProblemKind::Diverged,
+            format!("A rollback discards the records from offset {common_end} on."),
+            "Wait until the partition's leader has saved them in a file.",
+        ),
+        MirrorStop::Diverged {
+            end,
+            common_end: Some(common_end),
         } => Problem::new(
             ProblemKind::Diverged,
             format!(
@@ -50,7 +58,8 @@ pub fn stop_problem(stop: MirrorStop) -> Problem {
                 "The mirror was behind for longer than delete.retention.ms. The source may have removed tombstones or transaction markers \
                  after offset {end}."
             ),
-            "`ringlog mirror resume --truncate` copies the topic anew.",
+            "`ringlog mirror resume --truncate` saves the partition's records in a file, and copies it anew. If a whole copy takes longer \
+             than delete.retention.ms, first raise that config on the source, or the link's throttle.",
         ),
     }
 }

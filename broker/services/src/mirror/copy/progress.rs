@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use metadata::controller::mirror_topics;
+use metadata::controller::{mirror_mark, mirror_topics};
 use mirror::{Detail, PartitionProgress};
 use shard::replication::mirror::log_state;
 use shard::{TimeSlice, close_if_unused};
@@ -29,12 +29,16 @@ pub(super) async fn answer(roster: &Roster, question: &Question) -> Vec<Partitio
     let (shard, detail) = (&roster.worker.shard, question.detail);
     let (image, mut slice) = (shard.image(), TimeSlice::begin());
     let (mut found, mut closed) = (Vec::new(), Vec::new());
-    for (topic, mark) in mirror_topics(&image, &question.link) {
-        let is_asked = question
-            .topics
-            .as_ref()
-            .is_none_or(|topics| topics.contains(&topic.id));
-        let is_wanted = is_asked && (mark.phase.is_read_only() || detail == Detail::Ends);
+    let topics: Vec<_> = match &question.topics {
+        // These need not be mirrors: a link asks whether local topics are empty.
+        Some(ids) => ids.iter().filter_map(|id| Some(&**image.topic(*id)?)).collect(),
+        None => mirror_topics(&image, &question.link)
+            .map(|(topic, _)| topic)
+            .collect(),
+    };
+    for topic in topics {
+        let is_wanted = detail == Detail::Ends
+            || mirror_mark(&image, &topic.name).is_some_and(|mark| mark.phase.is_read_only());
         for index in topic.partitions.keys().take_while(|_| is_wanted) {
             let key = TopicIdPartition::new(topic.id, *index);
             let Some(epoch) = led_epoch(shard, &image, &key) else {

@@ -10,7 +10,8 @@ use engine::log::is_disk_full;
 use metadata::controller::{LedPartition, MirrorChange, MirrorCommand, Request};
 use mirror::Problem;
 use mirror::copy::{Truncation, problems};
-use shard::replication::mirror::truncate_leader;
+use mirror::planted::{self, Bug};
+use shard::replication::mirror::{Removed, copy_anew, truncate_diverged, truncate_leader};
 use shard::replication::{Change, RepairError};
 use types::{LeaderEpoch, TopicIdPartition};
 use uuid::Uuid;
@@ -115,7 +116,7 @@ async fn send(link: &Link, change: MirrorChange) {
 
 /// Truncates the log of a stopped partition, and then asks for its next leader epoch. The partition serves nobody in between. So the task
 /// ends only with the epoch, also if the entry ends earlier.
-pub(super) fn truncate(entry: &Rc<Entry>, truncation: Truncation) {
+pub(super) fn truncate(entry: &Rc<Entry>, truncation: Truncation, removed: Removed) {
     let (entry, id) = (entry.clone(), (entry.key, entry.duty.epoch));
     if entry
         .link
@@ -132,7 +133,7 @@ pub(super) fn truncate(entry: &Rc<Entry>, truncation: Truncation) {
         let mut is_truncated = false;
         while led_epoch(shard, &shard.image(), &entry.key) == Some(entry.duty.epoch) {
             if !is_truncated {
-                let attempt = try_truncate(&entry, truncation).await;
+                let attempt = try_truncate(&entry, truncation, removed).await;
                 is_truncated = attempt == Ok(true);
                 let failure = attempt.err();
                 let has_failed = failure.is_some();
@@ -152,14 +153,21 @@ pub(super) fn truncate(entry: &Rc<Entry>, truncation: Truncation) {
 }
 
 /// False: the replica has not taken its role yet, or has lost it.
-async fn try_truncate(entry: &Entry, truncation: Truncation) -> Result<bool, Problem> {
+async fn try_truncate(entry: &Entry, truncation: Truncation, removed: Removed) -> Result<bool, Problem> {
     let partition = log::open(entry).await?;
-    let change = match truncation {
-        Truncation::To(end) => Change::TruncateTo(end),
-        Truncation::StartOverAt(start) => Change::StartOverAt(start),
+    let (shard, epoch) = (entry.shard(), entry.duty.epoch);
+    let truncated = match truncation {
+        Truncation::To(end) if planted::is(Bug::CompactedMirrorTruncated) => {
+            truncate_leader(shard, &partition, epoch, Change::TruncateTo(end), removed).await
+        }
+        Truncation::To(end) => truncate_diverged(shard, &partition, epoch, end).await,
+        Truncation::StartOverAt(start) => {
+            truncate_leader(shard, &partition, epoch, Change::StartOverAt(start), removed).await
+        }
+        Truncation::CopyAnew => copy_anew(shard, &partition, epoch, removed).await,
     };
-    match truncate_leader(entry.shard(), &partition, entry.duty.epoch, change).await {
-        Ok(_) => Ok(true),
+    match truncated {
+        Ok(()) => Ok(true),
         Err(RepairError::Superseded) => Ok(false),
         Err(RepairError::Uploaded { .. }) => Err(problems::stop_problem(MirrorStop::Diverged {
             end: partition.log.end_offset(),

@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use config::{BALANCE_STATE_PREFIX, MIRROR, MirrorTopic};
+use config::{BALANCE_STATE_PREFIX, MIRROR, MirrorStop, MirrorTopic};
 use metadata::controller::{RecordedStop, mirror_links, mirror_mark, mirror_stop};
 use metadata::image::{ClusterImage, ConfigMap, ConfigResource, ResourceKind};
 use shard::Shard;
+use shard::replication::mirror::Removed;
 use types::{LeaderEpoch, PartitionId, TopicIdPartition};
 use uuid::Uuid;
 
@@ -195,12 +196,24 @@ impl Topic {
         match stop {
             _ if !duty.copies => {}
             Some(RecordedStop { stop, may_truncate }) => {
-                let truncation = entry.with(|copy| {
+                let (truncation, is_harmless) = entry.with(|copy| {
                     copy.handle_recorded_stop(stop);
-                    copy.truncation(may_truncate || link.settings.follows_truncation)
+                    // A copy that is always too slow would otherwise repeat for ever.
+                    let is_followed =
+                        link.settings.follows_truncation && !matches!(stop, MirrorStop::Stale { .. });
+                    let is_harmless = copy.ends_stop_itself(&self.name);
+                    (
+                        copy.truncation(is_harmless || may_truncate || is_followed),
+                        is_harmless,
+                    )
                 });
                 if let Some(truncation) = truncation {
-                    requests::truncate(&entry, truncation);
+                    let removed = if is_harmless {
+                        Removed::Discarded
+                    } else {
+                        Removed::Saved
+                    };
+                    requests::truncate(&entry, truncation, removed);
                 }
             }
             None => log::load(&entry),

@@ -124,18 +124,31 @@ fn a_hole_alone_is_not_stale() {
     caught_up.run(2);
     assert_eq!(continue_over_a_hole(&mut caught_up), None);
 
-    let mut first_copy = World::new();
-    first_copy.log.delete_retention = Some(Duration::from_millis(1));
-    first_copy.produce(2_000);
-    first_copy.source.batches = first_copy
-        .source
-        .batches
-        .iter()
-        .skip(1)
-        .step_by(2)
-        .cloned()
-        .collect();
-    first_copy.run(510);
+    let mut first_copy = slow_first_copy(MINUTE);
     first_copy.assert_equal();
     assert_eq!(continue_over_a_hole(&mut first_copy), None);
+}
+
+/// The copy takes 50 s, and each of its fetches has a hole.
+fn slow_first_copy(delete_retention: Duration) -> World {
+    let mut world = World::new();
+    world.log.delete_retention = Some(delete_retention);
+    world.produce(2_000);
+    world.source.batches = world.source.batches.iter().skip(1).step_by(2).cloned().collect();
+    world.run(510);
+    world
+}
+
+/// Breaks in production: a long first copy keeps deleted keys, or repeats for ever.
+#[test]
+fn a_first_copy_that_outlasts_the_tombstones_is_repeated_once() {
+    let mut world = slow_first_copy(40 * SECOND);
+    assert!(world.copy.ends_stop_itself("accounts"));
+    world.log.truncate(world.copy.truncation(true).unwrap());
+    world.pause(SECOND);
+    world.run(300);
+    assert_eq!(world.copy.stop(), None);
+    world.run(200);
+    assert!(matches!(world.copy.stop(), Some(MirrorStop::Stale { .. })));
+    assert!(!world.copy.ends_stop_itself("accounts"));
 }

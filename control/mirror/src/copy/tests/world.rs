@@ -144,10 +144,11 @@ impl Log {
         }
     }
 
-    fn truncate(&mut self, truncation: Truncation) {
+    pub fn truncate(&mut self, truncation: Truncation) {
         let (kept_end, empty_at) = match truncation {
             Truncation::To(end) => (end, end),
             Truncation::StartOverAt(start) => (Offset::ZERO, start),
+            Truncation::CopyAnew => (Offset::ZERO, Offset::ZERO),
         };
         self.batches.retain(|batch| view(batch).next_offset() <= kept_end);
         match self.batches.last() {
@@ -207,6 +208,7 @@ impl World {
     /// The link is paused for this time.
     pub fn pause(&mut self, duration: Duration) {
         self.copy = PartitionCopy::new(self.now, self.wall_ms(), TERMS, Some(&self.copy));
+        self.copy.handle_log(self.log.facts());
         self.now += duration;
     }
 

@@ -13,8 +13,8 @@ use std::time::Duration;
 use engine::batch::Batches;
 use kafka_protocol::messages::FetchRequest;
 use kafka_protocol::messages::fetch_request::FetchPartition;
-use mirror::Problem;
 use mirror::copy::{Ask, FetchSize, Position, Response, problems};
+use mirror::{FETCH_VERSION_MIN, Problem};
 use net::client::{Client, ClientError};
 use net::fetch::{ConsumerFetchResponse, ConsumerFetchedPartition, to_i32};
 use reactor::Instant;
@@ -28,8 +28,6 @@ use crate::mirror::copy::session::{Member, Session, Update};
 use crate::mirror::copy::{actions, lookups};
 use crate::mirror::source::{connect_to_broker, problem_of};
 
-/// The first version with zstd. It came with Kafka 2.1, as did the epochs of consumers.
-const FETCH_VERSION_MIN: i16 = 10;
 /// `max.wait.ms`, as Kafka's consumers have it. A new partition waits at most so long for the next fetch.
 const WAIT_MS: i32 = 500;
 /// The same while a partition waits for the next fetch, or for its first response.
