@@ -26,7 +26,7 @@ pub enum Evidence {
     #[default]
     Absent,
     Committed,
-    /// A transaction of this epoch is committed, but a failover may have lost a later one of the same epoch.
+    /// A transaction of this epoch is committed, but a failover may have lost a part of it, or a later one.
     Ambiguous,
     /// A log is still being read, or has no leader.
     Pending,

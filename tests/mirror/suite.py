@@ -14,9 +14,10 @@ from lab import Lab
 from parts import chosen
 from suite import TARGET, Skip
 
-PARTS = ["copy", "cutover", "groups", "stops", "access", "zookeeper", "manual", "failback", "secured", "schemas", "monitoring"]
+PARTS = ["copy", "rehearsal", "cutover", "requests", "groups", "skips", "stops", "access", "zookeeper", "manual", "rollback", "failback",
+         "secured", "schemas", "monitoring", "verify", "users"]
 # These run only with --thorough, or by their names.
-LONG_PARTS = ["elections", "kills", "streams", "idle", "tiered"]
+LONG_PARTS = ["elections", "kills", "drills", "round_trip", "streams", "jobs", "idle", "tiered"]
 
 
 def run(t):

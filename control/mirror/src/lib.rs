@@ -14,6 +14,8 @@ pub mod copy;
 pub mod failover;
 pub mod offsets;
 pub mod promotion;
+pub mod rollback;
+pub mod safe_offsets;
 pub mod status;
 pub mod strays;
 pub mod topics;

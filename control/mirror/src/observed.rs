@@ -138,6 +138,7 @@ pub(crate) mod fixtures {
                 phase,
                 generation: 1,
                 created_ms: 0,
+                is_in_rollback: false,
                 own_producer_ids_below: ProducerId(0),
             },
             partitions: (0..).zip(ends).map(partition).collect(),

@@ -140,6 +140,7 @@ fn topic_status(link: &MirrorLink, mirror: &ObservedMirror, known: Known, listed
         name: mirror.name.clone(),
         state: State::Promoted,
         phase,
+        is_in_rollback: mirror.mark.is_in_rollback,
         partition_count: mirror.partitions.len() as u32,
         lag_records: 0,
         lag_seconds: 0.0,
@@ -389,6 +390,7 @@ mod tests {
             partition: PartitionId(0),
             from: Offset(12),
             to: Offset(10),
+            has_members: false,
         };
         let report = FailoverReport {
             clamps: vec![clamp],

@@ -1,6 +1,6 @@
 //! Finds records that the source has beyond the ends at which its mirrors became writable.
 
-use config::MirrorTopic;
+use config::{MirrorPhase, MirrorTopic};
 use types::{Offset, PartitionId};
 use uuid::Uuid;
 
@@ -29,6 +29,16 @@ pub fn find(promoted_ends: &[Offset], logs: &SourceLogs, earlier: &[StrayWrite])
 /// from the producers that have returned to it.
 pub fn is_way_back(source_mark: &MirrorTopic, local_topic_id: Uuid) -> bool {
     source_mark.source_topic_id == local_topic_id
+}
+
+/// After a failback, the source keeps the mark of its own promotion, which is no way back from a later one here. Leader epochs give the
+/// order, because those of a mirror are above those of its source.
+pub fn was_promoted_before(source: MirrorPhase, local: MirrorPhase) -> bool {
+    let epoch = |phase| match phase {
+        MirrorPhase::Promoted { leader_epoch, .. } => Some(leader_epoch),
+        _ => None,
+    };
+    epoch(source).is_some() && epoch(source) < epoch(local)
 }
 
 /// Markers and compaction make the number of records smaller than this number of offsets.

@@ -48,8 +48,12 @@ impl Peer {
         Log::read_all(&self.access, Isolation::ReadUncommitted).await
     }
 
+    pub async fn admin(&self) -> Result<client::Cluster, String> {
+        requests::connect(&self.bootstrap, TIMEOUT).await
+    }
+
     pub async fn command(&self, request: &MirrorRequest) -> Result<MirrorResponse, String> {
-        let cluster = requests::connect(&self.bootstrap, TIMEOUT).await?;
+        let cluster = self.admin().await?;
         // Boxed, because the compiler limits the depth of types.
         let response = Box::pin(cluster.mirror(request)).await;
         response.map_err(|error| error.to_string())

@@ -66,7 +66,7 @@ impl Stage<'_> {
         self.await_copy()
     }
 
-    fn await_copy(&mut self) -> Result<Vec<Log>, Violation> {
+    pub fn await_copy(&mut self) -> Result<Vec<Log>, Violation> {
         let (is_compacted, ends) = (self.is_compacted, self.acknowledged_ends());
         let logs = self.retry(
             "the mirror equals its source",

@@ -1,11 +1,12 @@
 //! Mirrors: one cluster copies a topic of another, and takes it over.
 //!
-//! Read in this order: `scenario` runs a seed, `episodes` and `cutover` have its stories, and `stage` lets time pass and causes faults.
+//! Read in this order: `scenario` runs a seed, `episodes`, `cutover` and `failbacks` have its stories, and `stage` causes faults.
 //! `clients` has the operator and the group. `log` reads and compares partitions, and `history` knows every batch that was read.
 
 mod clients;
 mod cutover;
 mod episodes;
+mod failbacks;
 mod history;
 mod log;
 mod scenario;

@@ -21,6 +21,8 @@ const PROPERTIES: &[&str] = &[
     "offsets.topic.num.partitions=1",
     "transaction.state.log.num.partitions=1",
     "log.cleaner.backoff.ms=500",
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users=User:ANONYMOUS",
 ];
 const PROPERTIES_OF_ONE_BROKER: &[&str] = &[
     "ringlog.mirror.refresh.ms=1000",
@@ -48,9 +50,10 @@ enum Episode {
     HighEpoch,
     UncleanMirror,
     Compacted,
+    Failbacks,
 }
 
-const EPISODES: [(Episode, &str); 8] = [
+const EPISODES: [(Episode, &str); 9] = [
     (Episode::Promotion, "promotion"),
     (Episode::Failover, "failover"),
     (Episode::UncleanSource, "unclean-source"),
@@ -59,6 +62,7 @@ const EPISODES: [(Episode, &str); 8] = [
     (Episode::HighEpoch, "high-epoch"),
     (Episode::UncleanMirror, "unclean-mirror"),
     (Episode::Compacted, "compacted"),
+    (Episode::Failbacks, "failbacks"),
 ];
 
 pub struct Mirror;
@@ -91,7 +95,11 @@ impl Scenario for Mirror {
         }
         let mut sides = vec![&mut *cluster];
         sides.extend(others.iter_mut());
-        let mut stage = Stage::new(sides, chance, episode == Episode::Compacted);
+        let mut stage = Stage::new(
+            sides,
+            chance,
+            matches!(episode, Episode::Compacted | Episode::Failbacks),
+        );
         if let Err(violation) = play(&mut stage, episode) {
             let text = format!(
                 "{}\nepisode {name}; {}\n{plans}",
@@ -164,6 +172,7 @@ fn play(stage: &mut Stage<'_>, episode: Episode) -> Result<(), Violation> {
         Episode::Promotion | Episode::Compacted => stage.promote(),
         Episode::Failover => stage.fail_over_and_back(),
         Episode::UncleanSource => stage.lose_records_on_source(),
+        Episode::Failbacks => stage.change_sides_repeatedly(),
         Episode::Gap => stage.overtake_paused_mirror(),
         Episode::Replaced => stage.replace_source_topic(),
         Episode::HighEpoch => stage.raise_source_epochs(),

@@ -210,7 +210,7 @@ fn changed_users(
     let mut asked: BTreeMap<&str, BTreeMap<ScramHash, bool>> = BTreeMap::new();
     for (user, change) in changes {
         if let Some(hash) = ScramHash::from_code(change.mechanism()) {
-            let is_set = matches!(change, ScramCredentialChange::Set { .. });
+            let is_set = !matches!(change, ScramCredentialChange::Delete { .. });
             asked.entry(user).or_default().insert(hash, is_set);
         }
     }

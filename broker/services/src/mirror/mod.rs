@@ -3,12 +3,12 @@
 //! | file | where it runs | work |
 //! |---|---|---|
 //! | `service`, `host` | main thread | starts the tasks, and holds the state that they share |
-//! | `requests`, `status`, `truncation`, `refusals` | main thread | the admin API |
+//! | `requests`, `status`, `truncation`, `rollback`, `refusals` | main thread | the admin API |
 //! | `upkeep/` | main thread of the controller's broker | one task for each link: runs `catalog` and `groups`, promotions and failovers |
 //! | `catalog/` | main thread | copies topics, configs, ACLs and quotas |
 //! | `groups/` | main thread | copies the offsets of groups |
 //! | `copy/` | each shard | fetches the records from the source, and appends them |
-//! | `source`, `local` | | connections to the source, and to this cluster |
+//! | `source`, `source_marks`, `local` | | connections to the source, and to this cluster |
 
 mod catalog;
 mod copy;
@@ -17,8 +17,10 @@ mod host;
 mod local;
 mod refusals;
 mod requests;
+mod rollback;
 mod service;
 mod source;
+mod source_marks;
 mod status;
 mod truncation;
 mod upkeep;

@@ -75,6 +75,7 @@ mod tests {
             phase,
             generation: 0,
             created_ms: 0,
+            is_in_rollback: false,
             own_producer_ids_below: ProducerId(0),
         }
     }

@@ -163,6 +163,10 @@ async fn write_one(shard: Rc<Shard>, key: TopicIdPartition, marker: Marker) -> R
             _ => ErrorCode::NotLeaderOrFollower,
         });
     }
+    // The transaction may have written just before the fence, and then needs its marker. The coordinator retries.
+    if partition.is_fenced_for_adoption() {
+        return Err(ErrorCode::NotLeaderOrFollower);
+    }
     if partition.is_mirror() {
         // The marker would take an offset of the source. Open transactions end with the source's markers, or at the promotion. Without a
         // session, the topic may be promoted already, and another leader may have records that need the marker.

@@ -14,6 +14,7 @@ mod load;
 pub mod markers;
 pub mod producer_ids;
 pub mod share_states;
+pub mod source_commits;
 pub mod transactions;
 
 use std::rc::Rc;
@@ -39,6 +40,7 @@ pub struct Coordinators {
     pub groups: Hosts<GroupCoordinator>,
     pub transactions: Hosts<TransactionCoordinator>,
     pub share_states: Hosts<ShareCoordinator>,
+    source_scans: source_commits::Scans,
 }
 
 impl Coordinators {
@@ -133,6 +135,7 @@ impl Coordinators {
     }
 
     pub fn on_image(&self, image: &Arc<ClusterImage>, delta: &Delta) {
+        self.source_scans.on_image(image);
         for hosts in self.all() {
             hosts.on_image(image, delta);
         }

@@ -6,7 +6,7 @@
 use std::cell::{Cell, RefCell};
 
 use bytes::BytesMut;
-use config::{MirrorTopic, TopicConfig};
+use config::{MirrorPhase, MirrorTopic, TopicConfig};
 use engine::batch::BatchHeader;
 use engine::log::{Appended, FollowerAppendError};
 use node::log_dirs::Truncated;
@@ -55,6 +55,13 @@ impl Partition {
     pub fn is_mirror(&self) -> bool {
         let mark = self.mirror.mark.borrow();
         mark.as_ref().is_some_and(|mark| mark.phase.is_read_only())
+    }
+
+    /// Whether a link is finding out if the topic is empty. If it is not, it takes writes again in a moment.
+    pub(crate) fn is_fenced_for_adoption(&self) -> bool {
+        let mark = self.mirror.mark.borrow();
+        mark.as_ref()
+            .is_some_and(|mark| mark.link_id.is_nil() && mark.phase == MirrorPhase::Promoting)
     }
 
     /// Whether this replica leads in `epoch`, and takes the batches of the source.

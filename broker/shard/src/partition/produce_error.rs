@@ -53,6 +53,8 @@ pub enum ProduceError {
     Mirror(Box<str>),
     #[error("the topic is a mirror of the link {0}, and is being promoted; retry")]
     Promoting(Box<str>),
+    #[error("the topic is read-only since the rollback of the link {0}: write to its source")]
+    Rollback(Box<str>),
 }
 
 impl From<Unacknowledged> for ProduceError {
@@ -100,7 +102,7 @@ impl ProduceError {
             ProduceError::SchemaIds(_) => ErrorCode::InvalidRecord,
             // All producers retry this code, and know that nothing was stored. Kafka uses it for a coordinator that loads.
             ProduceError::RegistryUnavailable | ProduceError::Promoting(_) => ErrorCode::NotEnoughReplicas,
-            ProduceError::Mirror(_) => ErrorCode::PolicyViolation,
+            ProduceError::Mirror(_) | ProduceError::Rollback(_) => ErrorCode::PolicyViolation,
             ProduceError::AfterRejected => ErrorCode::OutOfOrderSequenceNumber,
         }
     }

@@ -39,6 +39,10 @@ impl Partition {
         let link = || mark.link.as_str().into();
         match mark.phase {
             MirrorPhase::Copying => Err(ProduceError::Mirror(link())),
+            // A transaction that was committed before the rollback needs its marker.
+            MirrorPhase::Promoted { .. } if mark.is_in_rollback && !is_marker(records) => {
+                Err(ProduceError::Rollback(link()))
+            }
             MirrorPhase::Promoted { .. } if !self.mirror.is_promotion_pending.get() => Ok(()),
             MirrorPhase::Promoting | MirrorPhase::FailingOver | MirrorPhase::Promoted { .. } => {
                 if let Some(producer) = producer_of(records) {
@@ -85,7 +89,8 @@ impl Partition {
         // Only now, because the log keeps a producer with an open transaction.
         self.log
             .forget_restored_producers(mark.own_producer_ids_below, leader_epoch);
-        self.takes_writes.set(!self.transaction_queues.has_rejected());
+        self.takes_writes
+            .set(!mark.is_in_rollback && !self.transaction_queues.has_rejected());
     }
 
     /// Lets a follower forget the producers that its leader forgot, if `batch` is this cluster's first in a promoted or restored log.
@@ -128,6 +133,10 @@ impl Partition {
         }
         Ok(())
     }
+}
+
+fn is_marker(records: &[u8]) -> bool {
+    BatchHeader::peek(records).is_some_and(|header| header.attributes().is_control())
 }
 
 fn producer_of(records: &[u8]) -> Option<BatchProducer> {

@@ -65,9 +65,10 @@ pub use features::{
 pub use internal_topics::{InternalTopic, ShortTopic};
 pub use liveness::Liveness;
 pub use mirrors::{
-    Completion, LedPartition, MIRROR_VERSION_FEATURE, MirrorChange, MirrorCommand, NOTE_BYTES_MAX,
-    RecordedStop, SYNC_PARTITIONS_MAX, SourceTopic, check_mirror_support, mirror_link, mirror_links,
-    mirror_mark, mirror_notes, mirror_stop, mirror_topics, promotion_ends, serves_mirrors,
+    ADOPTS_SETTINGS, Completion, LedPartition, MIRROR_VERSION_FEATURE, MirrorChange, MirrorCommand,
+    NOTE_BYTES_MAX, RecordedStop, SYNC_PARTITIONS_MAX, SourceTopic, check_mirror_support, fenced_topics,
+    mirror_fence, mirror_link, mirror_links, mirror_mark, mirror_notes, mirror_stop, mirror_topics,
+    promotion_ends, serves_mirrors,
 };
 pub use mutation_quota::{MutationQuota, Payer};
 pub use producer_ids::{PRODUCER_ID_BLOCK, first_producer_ids, least_unshared_producer_id};

@@ -257,6 +257,11 @@ impl CallRouter {
             Ok(Reply::Busy) => Some(Err(CallError::Busy)),
             Ok(Reply::Undecided) => Some(Err(CallError::Undecided)),
             Ok(Reply::NotController { .. }) => None,
+            Ok(Reply::Misunderstood(_)) if matches!(request, Request::AlterUserScramCredentials(_)) => {
+                let message = "The controller's version cannot import users. Finish the upgrade first.";
+                let error = ApiError::new(ErrorCode::UnsupportedVersion, message);
+                Some(Err(CallError::Refused(error)))
+            }
             Ok(Reply::Misunderstood(_)) if matches!(request, Request::Balance(_)) => {
                 let message = "The controller has a version without the balancer. Finish the upgrade first.";
                 let error = ApiError::new(ErrorCode::UnsupportedVersion, message);

@@ -73,6 +73,20 @@ impl AclScope<'_> {
         }
     }
 
+    /// Whether the clients of topics outside the link may need an ACL that it copies.
+    pub fn may_concern(&self, acl: Acl<'_>, other_topics: &[&str]) -> bool {
+        match (acl.resource_type, acl.pattern) {
+            (ResourceType::Topic, PatternType::Literal) => acl.name == WILDCARD,
+            (ResourceType::Topic, PatternType::Prefixed) => {
+                other_topics.iter().any(|topic| topic.starts_with(acl.name))
+            }
+            (ResourceType::Group, PatternType::Literal) => {
+                acl.name == WILDCARD || self.link.groups.is_empty()
+            }
+            _ => true,
+        }
+    }
+
     fn reaches_topic(&self, acl: Acl<'_>) -> bool {
         // A prefix that the link selects as a name, such as `pay.` under `pay\..*`, also covers topics that do not exist yet.
         self.selection.has_topic(acl.name)

@@ -23,21 +23,21 @@ pub struct QuotaId {
 
 pub type Quotas = BTreeMap<QuotaId, f64>;
 
-/// `None` removes a quota or a note.
+/// `None` removes a quota or a note. The configs of groups follow the same plan, with texts as values.
 #[derive(Debug, Default, PartialEq)]
-pub struct QuotaPlan {
+pub struct QuotaPlan<V = f64> {
     /// Notes to write before the changes.
-    pub claims: Vec<(QuotaId, Option<f64>)>,
-    pub changes: Vec<(QuotaId, Option<f64>)>,
+    pub claims: Vec<(QuotaId, Option<V>)>,
+    pub changes: Vec<(QuotaId, Option<V>)>,
     /// Notes to write after the changes, except for those that were rejected.
-    pub notes: Vec<(QuotaId, Option<f64>)>,
+    pub notes: Vec<(QuotaId, Option<V>)>,
     /// An operator has given these another value here.
     pub conflicts: Vec<QuotaId>,
 }
 
 impl QuotaId {
-    pub fn to_note(&self) -> String {
-        format!("{QUOTA_NOTES}{}", serde_json::json!([self.entity, self.key]))
+    pub fn to_note(&self, prefix: &str) -> String {
+        format!("{prefix}{}", serde_json::json!([self.entity, self.key]))
     }
 
     /// Takes the key of a note without its prefix.
@@ -57,13 +57,17 @@ impl fmt::Display for QuotaId {
     }
 }
 
-impl QuotaPlan {
-    pub fn new(source: &Quotas, local: &Quotas, noted: &Quotas) -> QuotaPlan {
+impl<V: Clone + Default + PartialEq> QuotaPlan<V> {
+    pub fn new(
+        source: &BTreeMap<QuotaId, V>,
+        local: &BTreeMap<QuotaId, V>,
+        noted: &BTreeMap<QuotaId, V>,
+    ) -> Self {
         let mut plan = QuotaPlan::default();
         let gone = noted.keys().filter(|id| !source.contains_key(*id));
         for id in source.keys().chain(gone) {
-            let [wanted, present, note] = [source, local, noted].map(|quotas| quotas.get(id).copied());
-            let entry = |value: Option<f64>| (id.clone(), value);
+            let [wanted, present, note] = [source, local, noted].map(|quotas| quotas.get(id));
+            let entry = |value: Option<&V>| (id.clone(), value.cloned());
             if present == wanted {
                 // An equal quota without a note is the operator's, and stays when the source removes its own.
                 if note.is_some() && note != wanted {
@@ -143,7 +147,7 @@ mod tests {
     #[test]
     fn the_key_of_a_note_keeps_its_format() {
         let key = r#"[{"client-id":null,"user":"CN=a,\"b\""},"producer_byte_rate"]"#;
-        assert_eq!(id().to_note(), format!("quota.{key}"));
+        assert_eq!(id().to_note(QUOTA_NOTES), format!("quota.{key}"));
         assert_eq!(QuotaId::from_note(key), Some(id()));
     }
 }

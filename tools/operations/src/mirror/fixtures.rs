@@ -40,6 +40,7 @@ pub fn topic(name: &str) -> TopicStatus {
         problem: None,
         waits_for: None,
         stray_writes: Vec::new(),
+        is_in_rollback: false,
         failover: None,
         partitions: Vec::new(),
     }

@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use client::Cluster;
 use config::MirrorLink;
-use kafka_protocol::messages::DescribeAclsRequest;
-use metadata::acl::{ANY, AclBinding, Host};
-use metadata::controller::{MirrorChange, mirror_topics};
-use mirror::access::{Acl, AclScope, AclVerdict};
+use metadata::acl::{AclBinding, Host};
+use metadata::controller::{ADOPTS_SETTINGS, ApiError, MirrorChange, mirror_notes, mirror_topics};
+use metadata::image::ClusterImage;
+use mirror::access::{Acl, AclScope, AclVerdict, QUOTA_NOTES};
 use mirror::{Omission, Problem, ProblemKind, listed};
 use node::Node;
 use shard::Router;
@@ -18,7 +18,7 @@ use types::{AclOperation, ErrorCode, LeanCollect, PatternType, PermissionType, R
 use super::rejection::rejected;
 use super::survey::selection;
 use super::{AccessOutcome, quotas};
-use crate::mirror::local;
+use crate::mirror::{groups, local};
 
 /// The ACLs that a link copies.
 pub(super) struct SourceAcls {
@@ -50,6 +50,9 @@ pub async fn sync_access(
                 selection: &selection,
                 topics: mirrors().map(|(topic, _)| topic.name.to_string()).lean_collect(),
             };
+            if let Err(error) = adopt(main, &image, &scope).await {
+                outcome.fail(rejected("the adoption of its ACLs and quotas", &error));
+            }
             if let Some(acls) = read_acls(node, source, &scope, &mut outcome).await
                 && let Err(error) = local::command(main, link, MirrorChange::SyncAcls(acls.bindings)).await
             {
@@ -62,6 +65,50 @@ pub async fn sync_access(
     outcome
 }
 
+/// On the way back, the ACLs, quotas and group configs from before the failover become the link's, once. Otherwise an ACL that the active
+/// cluster has revoked would stay here, and return there with the next failback.
+///
+/// This cluster may be the active one for topics that `--topic` does not select. Settings that their clients may need stay.
+async fn adopt(main: &Rc<Router>, image: &ClusterImage, scope: &AclScope<'_>) -> Result<(), ApiError> {
+    let link = scope.link;
+    // The link's topics decide about prefixed ACLs, so they come first.
+    if scope.topics.is_empty() || mirror_notes(image, &link.name, ADOPTS_SETTINGS).next().is_none() {
+        return Ok(());
+    }
+    let others = image
+        .topics()
+        .filter(|topic| !topic.is_internal() && !scope.selection.has_topic(&topic.name));
+    let others: Vec<&str> = others.map(|topic| &*topic.name).collect();
+    let is_whole = link.topics.is_empty() || others.is_empty();
+    if !link.skips_acls {
+        let follows = |acl: Acl<'_>| {
+            let is_copied = matches!(
+                scope.judge(acl),
+                AclVerdict::Copy | AclVerdict::CopyBeyondSelection
+            );
+            is_copied && (is_whole || !scope.may_concern(acl, &others))
+        };
+        let entries = image
+            .acls()
+            .iter()
+            .filter(|entry| valid(&AclBinding::from(*entry)).is_some_and(follows));
+        local::command(
+            main,
+            link,
+            MirrorChange::AdoptAcls(entries.map(|entry| entry.id).collect()),
+        )
+        .await?;
+    }
+    let mut notes = Vec::new();
+    if is_whole {
+        let quotas = quotas::present(image).into_iter().filter(|_| !link.skips_quotas);
+        notes.extend(quotas.map(|(id, value)| (id.to_note(QUOTA_NOTES), Some(value.to_string()))));
+        notes.extend(groups::adoption_notes(image, scope.selection));
+    }
+    notes.push((ADOPTS_SETTINGS.to_owned(), None));
+    local::set_notes(main, link, &notes).await
+}
+
 /// `None`: the link's ACLs stay as they are.
 pub(super) async fn read_acls(
     node: &Node,
@@ -72,15 +119,7 @@ pub(super) async fn read_acls(
     if scope.link.skips_acls {
         return None;
     }
-    let all = DescribeAclsRequest::default()
-        .with_resource_type_filter(ANY)
-        .with_resource_name_filter(None)
-        .with_pattern_type_filter(ANY)
-        .with_principal_filter(None)
-        .with_host_filter(None)
-        .with_operation(ANY)
-        .with_permission_type(ANY);
-    let resources = match source.acls(&all).await {
+    let resources = match source.portable_acls().await {
         Ok(resources) => resources,
         Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => return None,
         Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {

@@ -6,9 +6,7 @@ use std::rc::Rc;
 use client::Cluster;
 use config::MirrorLink;
 use metadata::client_quota::{CONNECTION_CREATION_RATE, QuotaKey};
-use metadata::controller::{
-    AlterClientQuotas, ApiError, MirrorChange, QuotaAlteration, Request, Response, mirror_notes,
-};
+use metadata::controller::{AlterClientQuotas, ApiError, QuotaAlteration, Request, Response, mirror_notes};
 use metadata::image::ClusterImage;
 use mirror::access::{QUOTA_NOTES, QuotaId, QuotaPlan, Quotas};
 use mirror::{Omission, listed};
@@ -19,7 +17,7 @@ use super::AccessOutcome;
 use super::rejection::{reason, rejected};
 use crate::mirror::local;
 
-/// Quotas or notes in one request. A guess, far below the controller's limit.
+/// Quotas in one request. A guess, far below the controller's limit.
 const CHANGES_PER_REQUEST: usize = 1_000;
 
 pub(super) async fn sync(
@@ -85,6 +83,15 @@ pub(super) fn plan(
     wanted: &Quotas,
     omissions: &mut Vec<Omission>,
 ) -> QuotaPlan {
+    let notes = mirror_notes(image, &link.name, QUOTA_NOTES);
+    let noted = notes.filter_map(|(key, value)| Some((QuotaId::from_note(key)?, value.parse::<f64>().ok()?)));
+    let plan = QuotaPlan::new(wanted, &present(image), &noted.lean_collect());
+    let reason = "Another value was set here, and the link never overwrites it. After `ringlog quota remove`, the source's value follows.";
+    omissions.extend(omission(&plan.conflicts, reason));
+    plan
+}
+
+pub(super) fn present(image: &ClusterImage) -> Quotas {
     let present = image.client_quota_records().map(|quota| {
         let parts = quota.entity.iter();
         let parts = parts.map(|part| (part.entity_type.clone(), part.entity_name.clone()));
@@ -94,12 +101,7 @@ pub(super) fn plan(
         };
         (id, quota.value)
     });
-    let notes = mirror_notes(image, &link.name, QUOTA_NOTES);
-    let noted = notes.filter_map(|(key, value)| Some((QuotaId::from_note(key)?, value.parse::<f64>().ok()?)));
-    let plan = QuotaPlan::new(wanted, &present.lean_collect(), &noted.lean_collect());
-    let reason = "Another value was set here, and the link never overwrites it. After `ringlog quota remove`, the source's value follows.";
-    omissions.extend(omission(&plan.conflicts, reason));
-    plan
+    present.lean_collect()
 }
 
 async fn apply(
@@ -145,13 +147,10 @@ async fn note(
     link: &MirrorLink,
     notes: &[(QuotaId, Option<f64>)],
 ) -> Result<(), ApiError> {
-    for notes in notes.chunks(CHANGES_PER_REQUEST) {
-        let notes = notes
-            .iter()
-            .map(|(id, value)| (id.to_note(), value.map(|value| value.to_string())));
-        local::command(main, link, MirrorChange::SetNotes(notes.collect())).await?;
-    }
-    Ok(())
+    let notes = notes
+        .iter()
+        .map(|(id, value)| (id.to_note(QUOTA_NOTES), value.map(|value| value.to_string())));
+    local::set_notes(main, link, &Vec::from_iter(notes)).await
 }
 
 fn omission(ids: &[QuotaId], reason: &str) -> Option<Omission> {

@@ -16,7 +16,7 @@ mod board;
 mod failovers;
 mod promotions;
 mod rounds;
-mod source_ends;
+pub(super) mod source_ends;
 mod strays;
 mod supervisor;
 mod task;

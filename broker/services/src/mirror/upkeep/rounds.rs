@@ -42,11 +42,15 @@ pub async fn copy_topics(host: &Host, upkeep: &Upkeep) {
                 let refreshed = outcome.current.intersection(&view.promoting);
                 upkeep.rounds.borrow_mut().configs =
                     refreshed.map(|name| (name.clone(), began)).lean_collect();
+                upkeep.rounds.borrow_mut().leaves_topics_behind = !outcome.unmirrored.is_empty();
                 outcome.inherit(&last);
                 last = outcome;
                 None
             }
-            Err(problem) => Some(of_link(problem)),
+            Err(problem) => {
+                catalog::lift_fences(&host.main, &view.link).await;
+                Some(of_link(problem))
+            }
         };
         // The problems of single topics outlast an outage of the source. Those of the link are older than the failure.
         let mut problems = last.problems();

@@ -24,6 +24,7 @@ pub fn role(epoch: i32, phase: MirrorPhase) -> RoleFacts {
         phase,
         generation: 0,
         created_ms: 0,
+        is_in_rollback: false,
         own_producer_ids_below: ProducerId(OWN_IDS_BELOW),
     };
     RoleFacts {

@@ -66,12 +66,27 @@ impl Draft<'_> {
             .iter()
             .filter(|entry| entry.id.as_u64_pair().0 == owner && follows(entry));
         self.records
-            .extend(own.filter(|entry| !wanted.has_equal(entry)).map(|entry| {
-                Record::from(RemoveAccessControlEntryRecord {
-                    id: entry.id,
-                    ..RemoveAccessControlEntryRecord::default()
-                })
-            }));
+            .extend(own.filter(|entry| !wanted.has_equal(entry)).map(removal));
         Ok(errors)
     }
+
+    /// Gives these entries ids of the link. The batch replaces them at once, so each stays in force.
+    pub(super) fn adopt_acls(&mut self, context: &mut Context<'_>, ids: &BTreeSet<Uuid>) {
+        let (owner, _) = self.link.id.as_u64_pair();
+        let entries = self.image.acls().iter();
+        for entry in entries.filter(|entry| ids.contains(&entry.id) && entry.id.as_u64_pair().0 != owner) {
+            let id = Uuid::from_u64_pair(owner, (context.random)());
+            self.records.extend([
+                removal(entry),
+                Record::from(AclBinding::from(entry).into_record(id)),
+            ]);
+        }
+    }
+}
+
+fn removal(entry: &AccessControlEntryRecord) -> Record {
+    Record::from(RemoveAccessControlEntryRecord {
+        id: entry.id,
+        ..RemoveAccessControlEntryRecord::default()
+    })
 }

@@ -62,6 +62,7 @@ impl<'a> Draft<'a> {
 
     pub(super) fn set_link(&mut self, link: &MirrorLink) {
         if link != self.link {
+            self.lift_fences();
             self.records.push(state::record(
                 &state::link_entry(&link.name),
                 Some(link.to_json()),

@@ -22,6 +22,8 @@ pub(super) const LINKS: &str = "link.";
 pub(super) const NOTES: &str = "note.";
 pub(super) const OWN_PRODUCER_IDS: &str = "own.producer.ids.below";
 pub(super) const STOPS: &str = "stop.";
+/// This note of a new failback link lasts until the link has adopted the ACLs, quotas and group configs.
+pub const ADOPTS_SETTINGS: &str = "adopts.settings";
 pub(super) const ENDS: &str = "ends.";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,8 +5,10 @@ use types::{ErrorCode, LeaderEpoch, ProducerId, TopicIdPartition};
 
 use super::*;
 
+mod fences;
 mod links;
 mod promotions;
+mod rollbacks;
 mod source_acls;
 mod source_topics;
 mod user_requests;
