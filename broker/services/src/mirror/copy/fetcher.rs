@@ -1,4 +1,4 @@
-//! The partitions of a link that one broker of the source leads, and the task that fetches them.
+//! Partitions of a link that one broker of the source leads, and the task that fetches them on one connection.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +21,8 @@ mod connection;
 /// It ends when it has no partition left, or when its connection fails. A fetch costs nothing for a partition without news.
 pub(super) struct Fetcher {
     pub address: String,
+    /// Among the connections to that address. Each partition begins on number 0.
+    number: usize,
     /// The arrival of the last response that has reported all changes of the session's partitions.
     pub heard_at: Cell<Instant>,
     /// Actions that have not ended. Only the next fetch can name their partitions again.
@@ -40,9 +42,10 @@ const THROTTLE_SHOWN_FOR: Duration = Duration::from_secs(5);
 
 impl Fetcher {
     /// The caller adds a partition before it awaits anything.
-    pub fn start(link: &Rc<Link>, address: &str) -> Rc<Fetcher> {
+    pub fn start(link: &Rc<Link>, address: &str, number: usize) -> Rc<Fetcher> {
         let fetcher = Rc::new(Fetcher {
             address: address.to_owned(),
+            number,
             heard_at: Cell::default(),
             busy_count: Cell::new(0),
             entries: RefCell::default(),
@@ -53,7 +56,7 @@ impl Fetcher {
         });
         link.fetchers
             .borrow_mut()
-            .insert(address.to_owned(), fetcher.clone());
+            .insert((address.to_owned(), number), fetcher.clone());
         reactor::spawn(run(link.clone(), fetcher.clone())).detach();
         fetcher
     }
@@ -87,6 +90,10 @@ impl Fetcher {
             (None, Some(until)) if now < until + THROTTLE_SHOWN_FOR => Some(problems::throttled()),
             (None, _) => None,
         }
+    }
+
+    pub fn partition_count(&self) -> usize {
+        self.entries.borrow().len()
     }
 
     fn is_empty(&self) -> bool {
@@ -124,7 +131,9 @@ async fn run(link: Rc<Link>, fetcher: Rc<Fetcher>) {
     fetcher_count.set(fetcher_count.get() + 1);
     let fetched = connection::fetch_all(&link, &fetcher).await;
     fetcher_count.set(fetcher_count.get() - 1);
-    link.fetchers.borrow_mut().remove(&fetcher.address);
+    link.fetchers
+        .borrow_mut()
+        .remove(&(fetcher.address.clone(), fetcher.number));
     if let Err(problem) = fetched {
         let problem = Arc::new(problem);
         // The failure began with the silence. Otherwise the status would hide it again, as one that an election may explain.

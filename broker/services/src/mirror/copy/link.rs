@@ -18,14 +18,17 @@ use super::requests::Wishes;
 use super::worker::Worker;
 use super::{actions, routes};
 
+/// From one shard to one broker. With Linux's default window of 4 MiB and a round trip of 70 ms, they carry about as much as a core copies.
+const CONNECTIONS_MAX: usize = 8;
+
 /// Another one replaces it when a setting changes that concerns the connections.
 pub(super) struct Link {
     pub worker: Rc<Worker>,
     pub settings: MirrorLink,
     /// The addresses of the source's brokers, from the last Metadata.
     pub brokers: RefCell<BTreeMap<i32, String>>,
-    /// By address.
-    pub fetchers: RefCell<BTreeMap<String, Rc<Fetcher>>>,
+    /// By address and the number of the connection.
+    pub fetchers: RefCell<BTreeMap<(String, usize), Rc<Fetcher>>>,
     /// Partitions whose leaders the next Metadata after these times must name.
     pub waiting: RefCell<BTreeMap<(Instant, TopicIdPartition), Rc<Entry>>>,
     /// A partition has begun to wait, or the link has closed.
@@ -99,9 +102,30 @@ impl Link {
             copy.ask(i16::MAX).is_some()
         });
         if is_routed {
-            let known = self.fetchers.borrow().get(address).cloned();
-            entry.assign(Some(known.unwrap_or_else(|| Fetcher::start(self, address))));
+            entry.assign(Some(self.fetcher(address, 0)));
         }
         actions::execute(entry);
+    }
+
+    /// Divides partitions among the connections to their leader, because each has at most one fetch and one TCP window in flight.
+    pub fn spread(self: &Rc<Self>, address: &str, entries: &[Rc<Entry>]) {
+        for entry in entries {
+            let size = |number: &usize| {
+                self.fetchers
+                    .borrow()
+                    .get(&(address.to_owned(), *number))
+                    .map_or(0, |fetcher| fetcher.partition_count())
+            };
+            entry.assign(
+                (1..CONNECTIONS_MAX)
+                    .min_by_key(size)
+                    .map(|number| self.fetcher(address, number)),
+            );
+        }
+    }
+
+    fn fetcher(self: &Rc<Self>, address: &str, number: usize) -> Rc<Fetcher> {
+        let known = self.fetchers.borrow().get(&(address.to_owned(), number)).cloned();
+        known.unwrap_or_else(|| Fetcher::start(self, address, number))
     }
 }

@@ -41,6 +41,9 @@ const THROTTLE_CHECK_EVERY: Duration = Duration::from_millis(200);
 /// A response has the bytes of an eighth of a second at the link's rate, so that the connections of a broker together stay near it.
 const RESPONSES_PER_SECOND: u64 = 8;
 const THROTTLED_BYTES_MIN: u64 = 1024;
+/// If a response of this size takes so long, its partitions with a backlog move to further connections. Guesses.
+const BACKLOG_BYTES_MIN: usize = 1 << 20;
+const DISTANT_RESPONSE: Duration = Duration::from_millis(20);
 /// A machine that has died closes no connection. So Metadata must tell whether another broker leads when a response takes this long.
 const OVERDUE_AFTER: Duration = Duration::from_secs(3);
 /// The status then calls the source unreachable. The fetch goes on, because the network may only be slow.
@@ -279,7 +282,7 @@ impl Connection<'_> {
             let bytes: usize = batches.map(|batch| batch.size_bytes()).sum();
             lock(&throttle).charge(now, bytes as u64, true);
         }
-        let (mut record_bytes, mut backlog_count) = (0, 0);
+        let (mut record_bytes, mut behind) = (0, Vec::new());
         for fetched in response.partitions {
             let Some((key, turn)) = self
                 .session
@@ -301,12 +304,24 @@ impl Connection<'_> {
             }
             if bytes > 0 {
                 record_bytes += bytes;
-                backlog_count += usize::from(entry.is_behind());
+                behind.extend(entry.is_behind().then_some((entry, turn)));
                 self.session.served(key);
             }
         }
-        self.size
-            .handle_response(now.saturating_since(self.sent_at), record_bytes, backlog_count);
+        let took = now.saturating_since(self.sent_at);
+        self.size.handle_response(took, record_bytes, behind.len());
+        let is_unlimited = delay.is_zero() && self.link.throttle().is_none();
+        if self.fetcher.number == 0
+            && is_unlimited
+            && took >= DISTANT_RESPONSE
+            && record_bytes >= BACKLOG_BYTES_MIN
+        {
+            let fetching = behind.into_iter().filter(|(entry, turn)| entry.turn() == *turn);
+            self.link.spread(
+                &self.fetcher.address,
+                &Vec::from_iter(fetching.map(|(entry, _)| entry).skip(1)),
+            );
+        }
         // Kafka leaves all partitions out of a response that exceeds a quota.
         if delay.is_zero() {
             self.fetcher.heard_at.set(now);
