@@ -14,7 +14,7 @@ use engine::log::is_disk_failure;
 use metadata::image::Impairment;
 use metadata::service::DiskHealth;
 use node::Node;
-use node::log_dirs::{DirIndex, LogDir, reserved_bytes};
+use node::log_dirs::{DirIndex, LogDir};
 use reactor::{File, OpenMode};
 use shard::{Router, Shard, ShardId};
 
@@ -28,8 +28,7 @@ const DISCONNECT_EVERY: Duration = Duration::from_secs(1);
 struct Disks {
     node: Arc<Node>,
     timeout: Duration,
-    /// With less free space, a follower has no room for a response.
-    free_bytes_min: u64,
+    shard_count: usize,
     /// For each directory, the longer one of its last and its running probe.
     waits: Vec<Cell<Duration>>,
 }
@@ -42,8 +41,7 @@ pub fn start(node: &Arc<Node>, main: &Rc<Router>) {
     let disks = Rc::new(Disks {
         node: node.clone(),
         timeout,
-        free_bytes_min: reserved_bytes(main.shard_count())
-            + u64::from(node.config.replication.fetch_max_bytes),
+        shard_count: main.shard_count(),
         waits: vec![Cell::default(); node.log_dirs.count()],
     });
     disks.publish();
@@ -57,6 +55,13 @@ pub fn start(node: &Arc<Node>, main: &Rc<Router>) {
 }
 
 impl Disks {
+    /// Whether a follower has no room for a response.
+    fn lacks_room(&self, dir: &LogDir) -> bool {
+        let response_bytes = u64::from(self.node.config.replication.fetch_max_bytes);
+        let needed_bytes = dir.reserved_bytes(self.shard_count) + response_bytes;
+        dir.space().is_some_and(|space| space.free < needed_bytes)
+    }
+
     async fn measure(self: Rc<Self>, index: DirIndex) {
         let (dir, wait) = (self.node.log_dirs.get(index), &self.waits[index.index()]);
         let mut file = None;
@@ -88,8 +93,7 @@ impl Disks {
             .map(|(index, dir)| (self.waits[index.index()].get(), dir.path()))
             .max();
         let wait = slowest.map_or(Duration::ZERO, |(wait, _)| wait);
-        let full =
-            dirs().filter(|(_, dir)| dir.space().is_some_and(|space| space.free < self.free_bytes_min));
+        let full = dirs().filter(|(_, dir)| self.lacks_room(dir));
         // Without a verdict, all disks may be equally slow. But the disk may also have blocked the control thread.
         let health = self.node.session.health();
         let has_verdict = health.impairment() == Some(Impairment::DiskStalled);

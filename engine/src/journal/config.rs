@@ -6,6 +6,10 @@ use std::time::Duration;
 
 use crate::log::{RecordCache, ReuseSpace};
 
+const MIB: u64 = 1 << 20;
+/// The journals of a directory take one in so many bytes of its disk. With 2 GiB for each shard, they have the default size.
+const DISK_PART: u64 = 8;
+
 /// Sizes of a shard's journal, and the limits that start a checkpoint. The records of decisions 4, 7 and 9 in `docs/internals/adr`
 /// have the measurements behind the defaults.
 #[derive(Clone, Debug)]
@@ -60,6 +64,23 @@ pub struct JournalConfig {
     pub checkpoints_done: Arc<AtomicU64>,
 }
 
+impl JournalConfig {
+    /// Shrinks the ring if the journals of all shards would take more than an eighth of their disk. The smallest ring has 2 MiB.
+    pub fn fit_to_disk(&mut self, disk_bytes: u64, shard_count: usize) {
+        let ring_bytes = disk_bytes / DISK_PART / shard_count.max(1) as u64;
+        let files_max = self.files_max.max(2) as u64;
+        if self.file_bytes * files_max <= ring_bytes {
+            return;
+        }
+        // Whole MiB, because the size of a ZFS dataset varies, and a start replaces the files of another size.
+        self.file_bytes = self.file_bytes.min((ring_bytes / files_max / MIB).max(1) * MIB);
+        let file_count = (ring_bytes / self.file_bytes).clamp(2, files_max);
+        self.files_max = file_count as usize;
+        // Producers would wait for every checkpoint that begins only when the ring is full.
+        self.checkpoint_bytes = self.checkpoint_bytes.min(self.file_bytes * file_count / 4);
+    }
+}
+
 impl Default for JournalConfig {
     fn default() -> Self {
         JournalConfig {
@@ -83,5 +104,24 @@ impl Default for JournalConfig {
             cache: RecordCache::default(),
             checkpoints_done: Arc::default(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: the journals of a host with many cores fill a container's small volume.
+    #[test]
+    fn the_ring_shrinks_only_on_a_small_disk() {
+        let fitted = |disk_mib: u64, shard_count: usize| {
+            let mut config = JournalConfig::default();
+            config.fit_to_disk(disk_mib * MIB, shard_count);
+            (config.file_bytes, config.files_max, config.checkpoint_bytes)
+        };
+        assert_eq!(fitted(65_536, 32), (32 * MIB, 8, 64 * MIB));
+        assert_eq!(fitted(1000, 2), (7 * MIB, 8, 14 * MIB));
+        assert_eq!(fitted(1024, 32), (MIB, 4, MIB));
+        assert_eq!(fitted(1, 32), (MIB, 2, MIB / 2));
     }
 }

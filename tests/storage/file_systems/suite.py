@@ -1,10 +1,12 @@
-"""Log directories on file systems in user space (FUSE), such as the folders that a container shares with macOS or Windows."""
+"""Log directories on the volumes of containers: small ones, and file systems in user space (FUSE) as on macOS or Windows."""
 
 import contextlib
+import os
 
 from broker import RINGLOG
 from storage import SmallDisk, kcat, produce
 from suite import TARGET, Skip, command, wait_until
+from wire import Wire, batch, record
 
 # From 64 files on, a checkpoint on a local disk uses syncfs.
 PARTITIONS = 70
@@ -12,7 +14,7 @@ SETTINGS = {"ringlog.cores": "0", "num.partitions": "1"}
 
 
 def run(t):
-    for case in [power_cuts, names_that_differ_in_case]:
+    for case in [power_cuts, names_that_differ_in_case, many_cores]:
         with t.case(case.__doc__), contextlib.ExitStack() as stack:
             if TARGET == "kafka":
                 raise Skip("Kafka does not promise this")
@@ -97,3 +99,18 @@ def names_that_differ_in_case(broker, stack):
     wait_until(is_refused, "the refusal")
     ringlog(broker, "topic", "delete", "Orders", "--yes")
     assert values(broker.restart(), "orders") == ["kept"]
+
+
+def many_cores(broker, stack):
+    """the journals and the reserve of 16 cores leave room for records on a volume of 160 MiB"""
+    disk = SmallDisk(broker.home, 160)
+    stack.callback(disk.remove)
+    broker.data_dir = disk.mount / "data"
+    broker.settings["ringlog.cores"] = f"{os.cpu_count()}-{os.cpu_count() + 15}"  # the machine lacks them, so the shards run unpinned
+    records = batch([record(b"x" * 25_000)])
+    with Wire(broker.start().address) as wire:
+        assert wire.create_topic("spread", 16) == 0
+        for number in range(400):
+            wait_until(lambda number=number: wire.produce("spread", number % 16, records, -1)[0] == 0, f"room for batch {number}")
+    sizes = [file.stat().st_size for file in broker.data_dir.glob("ringlog-journal/*/*.journal")]
+    assert len(sizes) >= 16 and sum(sizes) <= 32 << 20, sizes

@@ -23,10 +23,18 @@ pub const RESERVED_BYTES: u64 = 16 << 20;
 /// Additional free space per shard, for records that are acknowledged but not in segments yet. A guess:
 /// segments are written at the speed of the disk.
 const RESERVED_PER_SHARD_BYTES: u64 = 8 << 20;
+/// The size of the smallest journal.
+const RESERVED_PER_SHARD_BYTES_MIN: u64 = 2 << 20;
 
-/// The free space below which a directory is full.
-pub fn reserved_bytes(shard_count: usize) -> u64 {
-    RESERVED_BYTES + shard_count as u64 * RESERVED_PER_SHARD_BYTES
+/// The free space below which a directory is full. On a small disk, the shards reserve only a quarter. That is enough for all records
+/// in their journals, which shrink to an eighth.
+pub fn reserved_bytes(disk_bytes: u64, shard_count: usize) -> u64 {
+    let shard_count = shard_count as u64;
+    let (least, most) = (
+        shard_count * RESERVED_PER_SHARD_BYTES_MIN,
+        shard_count * RESERVED_PER_SHARD_BYTES,
+    );
+    RESERVED_BYTES + (disk_bytes / 4).clamp(least, most)
 }
 
 /// A directory's position in `log.dirs`.
@@ -165,6 +173,11 @@ impl LogDir {
         self.is_full.load(Ordering::Relaxed)
     }
 
+    /// The free space below which this directory is full.
+    pub fn reserved_bytes(&self, shard_count: usize) -> u64 {
+        reserved_bytes(self.space().map_or(u64::MAX, |space| space.total), shard_count)
+    }
+
     /// Whether `reserved_bytes` stay free after `bytes` more are written. Also true before the first measurement.
     pub fn has_room(&self, bytes: u64, reserved_bytes: u64) -> bool {
         self.space()
@@ -199,7 +212,7 @@ impl LogDir {
         self.free_bytes.store(free_bytes, Ordering::Relaxed);
         self.total_bytes.store(space.total, Ordering::Relaxed);
         self.claims.measured();
-        let is_full = free_bytes < reserved_bytes(shard_count);
+        let is_full = free_bytes < self.reserved_bytes(shard_count);
         if self.is_full.swap(is_full, Ordering::Relaxed) != is_full {
             let dir = self.path.display();
             match is_full {
@@ -323,6 +336,15 @@ mod tests {
 
     fn id(number: u128) -> DirectoryId {
         DirectoryId(Uuid::from_u128(number))
+    }
+
+    /// Breaks in production: on a host with 128 cores, an empty volume of 1 GiB counts as full.
+    #[test]
+    fn the_reserve_shrinks_only_on_a_small_disk() {
+        assert_eq!(reserved_bytes(1 << 40, 128), 1040 << 20);
+        assert_eq!(reserved_bytes(1 << 30, 2), 32 << 20);
+        assert_eq!(reserved_bytes(1 << 30, 64), 272 << 20);
+        assert_eq!(reserved_bytes(1 << 30, 256), 528 << 20);
     }
 
     /// Breaks in production: monitoring shows an unmeasured disk as empty, or free space on a failed one.

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 
 use engine::log::Purge;
-use node::log_dirs::{Truncated, reserved_bytes};
+use node::log_dirs::Truncated;
 use types::{LeaderEpoch, Offset, TopicIdPartition};
 
 use super::repair::{self, Change, RepairError};
@@ -236,7 +236,7 @@ async fn save(
     let whole = segments.filter(|segment| segment.base_offset >= from);
     let least_bytes: u64 = whole.map(|segment| segment.size_bytes).sum();
     let dir = shard.node.log_dirs.get(partition.dir());
-    if least_bytes > 0 && !dir.has_room(least_bytes, reserved_bytes(shard.router.shard_count())) {
+    if least_bytes > 0 && !dir.has_room(least_bytes, dir.reserved_bytes(shard.router.shard_count())) {
         return Err(io::ErrorKind::StorageFull.into());
     }
     let admit = |records: &[u8]| match (is_wanted(), room::claim(shard, partition, records)) {

@@ -9,7 +9,7 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use engine::batch::Batches;
-use node::log_dirs::{DirIndex, reserved_bytes};
+use node::log_dirs::DirIndex;
 
 use crate::partition::Partition;
 use crate::shard::Shard;
@@ -18,7 +18,7 @@ use crate::shard::Shard;
 const LAST_RESERVE_BYTES: u64 = 8 << 20;
 /// All shards write the counter of a directory's claims. So while it has this much room, a shard claims it in steps.
 const AMPLE_BYTES: u64 = 1 << 30;
-/// Far less than the reserve of a shard.
+/// Less than the reserve of a shard.
 const STEP_BYTES: u64 = 1 << 20;
 /// How often a commit that has not ended checks whether its disk is full.
 const FULL_CHECK_EVERY: Duration = Duration::from_millis(200);
@@ -34,7 +34,7 @@ pub(super) fn claim(shard: &Shard, partition: &Partition, records: &[u8]) -> boo
         return true;
     }
     let dir = shard.node.log_dirs.get(partition.dir());
-    let reserved_bytes = reserved_bytes(shard.router.shard_count());
+    let reserved_bytes = dir.reserved_bytes(shard.router.shard_count());
     let mut credits = shard.replication.credit.0.borrow_mut();
     let credit = credits.entry(partition.dir()).or_default();
     if dir.is_full() {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use engine::journal::{Journal, JournalConfig, JournalError, JournalMetrics};
 use engine::log::{Log, is_disk_failure};
-use node::log_dirs::{DirIndex, LogDirs};
+use node::log_dirs::{DirIndex, LogDirs, reserved_bytes};
 use reactor::sync::Notify;
 use types::{Offset, TopicIdPartition};
 
@@ -19,6 +19,7 @@ pub struct LogDirectory {
     index: DirIndex,
     dirs: Arc<LogDirs>,
     shard: u32,
+    shard_count: usize,
     config: JournalConfig,
     journal: RefCell<Option<Journal>>,
     is_opening: Cell<bool>,
@@ -28,13 +29,20 @@ pub struct LogDirectory {
 }
 
 impl LogDirectory {
-    pub fn new(index: DirIndex, dirs: Arc<LogDirs>, shard: usize, mut config: JournalConfig) -> LogDirectory {
+    pub fn new(
+        index: DirIndex,
+        dirs: Arc<LogDirs>,
+        shard: usize,
+        shard_count: usize,
+        mut config: JournalConfig,
+    ) -> LogDirectory {
         config.checkpoints_done = dirs.checkpoint_counter();
         config.reuse = config.reuse.counted_in(dirs.get(index).reusable_bytes().clone());
         LogDirectory {
             index,
             dirs,
             shard: u32::try_from(shard).unwrap_or(u32::MAX),
+            shard_count,
             config,
             journal: RefCell::new(None),
             is_opening: Cell::new(false),
@@ -62,7 +70,8 @@ impl LogDirectory {
             opened.await;
         }
         let path: PathBuf = self.dirs.get(self.index).path().to_owned();
-        let journal = match Journal::open(&path, self.shard, self.config.clone()).await {
+        let config = self.fitted_config().await;
+        let journal = match Journal::open(&path, self.shard, config).await {
             Ok(journal) => Some(journal),
             Err(error) if !is_of_disk(&error) => {
                 if !self.was_missed.replace(true) {
@@ -79,6 +88,25 @@ impl LogDirectory {
         self.is_opening.set(false);
         self.opened.notify_waiters();
         journal
+    }
+
+    /// The configuration for the size of this disk. During a start, the disk may not have been measured yet.
+    async fn fitted_config(&self) -> JournalConfig {
+        let dir = self.dirs.get(self.index);
+        let mut space = dir.space();
+        if space.is_none() {
+            let path = dir.path().to_owned();
+            space = reactor::background(move || reactor::disk::space(&path))
+                .await
+                .ok();
+        }
+        let disk_bytes = space
+            .filter(|space| space.total > 0)
+            .map_or(u64::MAX, |space| space.total);
+        let mut config = self.config.clone();
+        config.reserved_bytes = reserved_bytes(disk_bytes, self.shard_count);
+        config.fit_to_disk(disk_bytes, self.shard_count);
+        config
     }
 
     /// Whether nobody has asked for the journal yet, and the disk has space for it.

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use engine::directory::{Mirror, closed_log, future_dir_name};
 use engine::log::DiskFault;
-use node::log_dirs::{DirIndex, DirectoryError, reserved_bytes};
+use node::log_dirs::{DirIndex, DirectoryError};
 use node::throttles::Lane;
 use types::{ErrorCode, Timestamp, TopicIdPartition};
 use uuid::Uuid;
@@ -321,7 +321,7 @@ async fn copy_round(
         if !target.is_online() || !shard.node.log_dirs.get(partition.dir()).is_online() {
             return Err(MoveError::Unavailable(ErrorCode::KafkaStorageError));
         }
-        if !target.has_room(left_bytes, reserved_bytes(shard.router.shard_count())) {
+        if !target.has_room(left_bytes, target.reserved_bytes(shard.router.shard_count())) {
             return Err(MoveError::Copy(io::ErrorKind::StorageFull.into()));
         }
         let rate = shard.rate_of(lane);

@@ -18,7 +18,7 @@ use node::Node;
 use node::access::{ShardAuthorizer, TokenCredentialCache};
 use node::admission::{self};
 use node::cluster::connection_pool::ConnectionPool;
-use node::log_dirs::{DirIndex, reserved_bytes};
+use node::log_dirs::DirIndex;
 use node::metrics::ShardMetrics;
 use node::quotas::Quotas;
 use node::throttles::Lane;
@@ -99,7 +99,8 @@ impl Shard {
                 index,
                 node.log_dirs.clone(),
                 router.own().0,
-                journal_config(&node, shard_count, cache.clone()),
+                shard_count,
+                journal_config(&node, cache.clone()),
             )
         });
         let directories: Vec<_> = directories.collect();
@@ -273,12 +274,11 @@ impl Shard {
     }
 }
 
-fn journal_config(node: &Node, shard_count: usize, cache: RecordCache) -> JournalConfig {
+fn journal_config(node: &Node, cache: RecordCache) -> JournalConfig {
     let limits = &node.config.journal;
     JournalConfig {
         file_bytes: limits.file_bytes,
         files_max: limits.file_count as usize,
-        reserved_bytes: reserved_bytes(shard_count),
         writes_in_flight_max: limits.inflight_write_count as usize,
         write_interval_us: node.withheld_cpu.write_interval_us(),
         unwritten_bytes_max: node.memory.unwritten_bytes,

@@ -249,7 +249,8 @@ pub(super) const SECTION: Section = Section {
             .bytes()
             .doc(
                 "Size of a journal file, rounded down to a multiple of 4096. Each core has its own journal \
-                 in each of log.dirs, which begins with one more file of 4 MiB if this size is larger.",
+                 in each of log.dirs, which begins with one more file of 4 MiB if this size is larger. \
+                 The journals get smaller and fewer files if they would take more than an eighth of the disk.",
             ),
         int("ringlog.journal.file.count")
             .default("8")
