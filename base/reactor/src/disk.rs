@@ -247,6 +247,13 @@ pub fn space(path: &Path) -> io::Result<Space> {
     Ok(Space { total, free })
 }
 
+/// Whether two paths are known to be on different file systems.
+pub fn are_on_different_devices(one: &Path, other: &Path) -> bool {
+    use std::os::unix::fs::MetadataExt;
+    !is_simulated()
+        && matches!((fs::metadata(one), fs::metadata(other)), (Ok(one), Ok(other)) if one.dev() != other.dev())
+}
+
 /// The file system of a path, as `df` shows it. Blocks that are reserved for root are neither used nor available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Usage {

@@ -102,6 +102,10 @@ fn create_durably(path: &Path) -> Result<(), DirectoryError> {
             true => Path::new("."),
             false => parent,
         };
+        // No broker has created a mount point, and the file system around it may have no fsync, as SquashFS.
+        if missing == 0 && disk::are_on_different_devices(path, parent) {
+            break;
+        }
         match disk::sync_dir(parent) {
             // The parent belongs to another user, who created our directory in it.
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied && missing == 0 => {}

@@ -14,7 +14,7 @@ SETTINGS = {"ringlog.cores": "0", "num.partitions": "1"}
 
 
 def run(t):
-    for case in [power_cuts, names_that_differ_in_case, many_cores]:
+    for case in [power_cuts, names_that_differ_in_case, many_cores, below_a_read_only_image]:
         with t.case(case.__doc__), contextlib.ExitStack() as stack:
             if TARGET == "kafka":
                 raise Skip("Kafka does not promise this")
@@ -114,3 +114,18 @@ def many_cores(broker, stack):
             wait_until(lambda number=number: wire.produce("spread", number % 16, records, -1)[0] == 0, f"room for batch {number}")
     sizes = [file.stat().st_size for file in broker.data_dir.glob("ringlog-journal/*/*.journal")]
     assert len(sizes) >= 16 and sum(sizes) <= 32 << 20, sizes
+
+
+def below_a_read_only_image(broker, stack):
+    """a broker starts on a mount point or a symbolic link in SquashFS, which has no fsync"""
+    tree, volume, image = (broker.home / name for name in ["tree", "volume", "system.img"])
+    for folder in [tree / "mounted", volume]:
+        folder.mkdir(parents=True)
+    (tree / "linked").symlink_to(volume)
+    command(["mksquashfs", tree, image, "-quiet"])
+    system = mount(stack, broker.home / "system", "mount", "-o", "loop,ro", image)
+    command(["mount", "--bind", volume, system / "mounted"])
+    for name in ["mounted", "linked"]:
+        broker.data_dir = system / name
+        produce(broker.start(), "orders", 0, [name])
+        assert name in values(broker, "orders") and broker.stop() == 0

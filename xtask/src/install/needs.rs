@@ -44,6 +44,7 @@ const NEEDS: &[Need] = &[
     of_system("gdb", &[program("gdb", "gdb")]),
     of_system("ip", &[program("ip", "iproute2"), NFTABLES]),
     of_system("kcat", &[program("kcat", "kcat")]),
+    of_system("mksquashfs", &[program("mksquashfs", "squashfs-tools")]),
     of_system("openssl", &[program("openssl", "openssl")]),
     of_system("tmux", &[program("tmux", "tmux")]),
     of_system("valgrind", &[program("valgrind", "valgrind")]),
