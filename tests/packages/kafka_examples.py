@@ -81,6 +81,13 @@ def run(t, image):
         [loader], [kerberos] = one.root.glob("lib*/ld-linux*"), one.root.glob("usr/lib/*/libgssapi_krb5.so.2")
         command(one.line([f"/{loader.relative_to(one.root)}", "--list", f"/{kerberos.relative_to(one.root)}"]))
 
+    with t.case("a volume that belongs to root is rejected with the remedy"), Containers(image(), ["any"]) as [one]:
+        (one.root / "volume").mkdir()
+        for mode, folder in [(0o755, "/volume"), (0o700, "/volume"), (0o755, "/volume/below")]:
+            (one.root / "volume").chmod(mode)
+            one.env = {"KAFKA_LOG_DIRS": folder}
+            assert one.start().ended() == 1 and "chown -R 1000" in one.said() and "uid=1000" in one.said(), one.said()
+
     with t.case("Kafka's example for one node; flags beat variables, which beat the mounted file"), Containers(image(), ["broker"]) as [one]:
         one.write("/mnt/shared/config/server.properties", "node.id=7\nnum.partitions=2\nlog.retention.hours=3\nmessage.max.bytes=4000\n")
         one.env = SINGLE | LONG_TIMEOUTS | {"KAFKA_NUM_PARTITIONS": "5", "KAFKA_MESSAGE_MAX_BYTES": "5000", "KAFKA_PORT": "tcp://10.0.0.1:9092"}

@@ -117,7 +117,7 @@ pub use listener::{DetachedSocket, Listener};
 pub use metrics::{Metrics, metrics};
 pub use oneshot::channel as oneshot;
 pub use outlined_drop::OutlinedDrop;
-pub use process::{ProcessUsage, process_usage, resident_bytes, thread_cpu};
+pub use process::{ProcessUsage, permission_remedy, process_usage, resident_bytes, thread_cpu};
 pub use quota::{FreeMemory, Quota, free_memory, memory_bytes, quota};
 pub use removal::{remove_dir_gently, remove_gently};
 pub use resolve::{canonical_name, connect_to_host, host_name, last_good_addresses, refresh_name, resolve};

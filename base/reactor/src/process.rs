@@ -33,6 +33,19 @@ pub fn process_usage() -> io::Result<ProcessUsage> {
     })
 }
 
+/// The remedy for an error of a data directory, as the end of a message. Empty unless permission was denied.
+pub fn permission_remedy(error: &io::Error) -> String {
+    if error.kind() != io::ErrorKind::PermissionDenied {
+        return String::new();
+    }
+    // SAFETY: it takes no argument and cannot fail.
+    let user = unsafe { libc::geteuid() };
+    format!(
+        ". The broker runs as user {user}: give it the data directory with `chown -R {user} DIRECTORY`, \
+         or mount a tmpfs with the option uid={user}"
+    )
+}
+
 /// Only the resident bytes of [`process_usage`], which are quick to read.
 pub fn resident_bytes() -> io::Result<u64> {
     memory().map(|(_, resident)| resident)

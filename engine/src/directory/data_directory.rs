@@ -31,7 +31,7 @@ const CLEANER: &str = "cleaner-offset-checkpoint";
 pub enum DirectoryError {
     #[error("data directory {} is in use by another process", dir.display())]
     InUse { dir: PathBuf },
-    #[error("{operation} {}: {source}", path.display())]
+    #[error("{operation} {}: {source}{}", path.display(), reactor::permission_remedy(source))]
     Io {
         operation: &'static str,
         path: PathBuf,

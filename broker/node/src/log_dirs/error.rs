@@ -36,7 +36,7 @@ pub enum DirectoryError {
         found: String,
         configured: String,
     },
-    #[error("{}: {source}", path.display())]
+    #[error("{}: {source}{}", path.display(), reactor::permission_remedy(source))]
     Store { path: PathBuf, source: std::io::Error },
     #[error("{} and {} have the same directory.id: one is a copy of the other", dir.display(), other.display())]
     SameId { dir: PathBuf, other: PathBuf },
@@ -49,7 +49,7 @@ pub enum DirectoryError {
         partition: String,
         missing: &'static str,
     },
-    #[error("cannot list {}: {source}", path.display())]
+    #[error("cannot list {}: {source}{}", path.display(), reactor::permission_remedy(source))]
     List { path: PathBuf, source: std::io::Error },
     #[error("cannot rename {}, a partition of no known topic: {source}", path.display())]
     Stray { path: PathBuf, source: std::io::Error },
