@@ -10,8 +10,6 @@ x-broker: &broker
     - no-new-privileges:true
     # Without this profile, the brokers use epoll instead of io_uring.
     - seccomp=./seccomp.json
-  ulimits:
-    nofile: 524288
   # A broker that is killed before it has synced its logs has to recover them.
   stop_grace_period: 5m
   healthcheck:
@@ -20,6 +18,8 @@ x-broker: &broker
     start_period: 5m
 
 x-environment: &environment
+  # For commands in `docker compose exec`. Port 9092 advertises the host's ports, which a container cannot reach.
+  RINGLOG_BOOTSTRAP: 127.0.0.1:19092
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@ringlog-1:19093,2@ringlog-2:19093,3@ringlog-3:19093
   KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
   KAFKA_LISTENERS: CONTAINERS://:19092,HOST://:9092,CONTROLLER://:19093

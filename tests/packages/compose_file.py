@@ -22,6 +22,7 @@ def run(t, image, home):
         with Containers(image(), [service["hostname"] for service in services]) as nodes:
             for service, node in zip(services, nodes, strict=True):
                 assert [service["image"]] == node.image.of_docker["RepoTags"]
+                assert "ulimits" not in service, "no container starts on a host with a lower limit"
                 [profile] = [option.split("=")[1] for option in service["security_opt"] if option.startswith("seccomp=")]
                 node.seccomp, node.env = json.loads((project / profile).read_text()), service["environment"] | LONG_TIMEOUTS
                 node.volumes = [volume["target"] for volume in service["volumes"]] if service["read_only"] else None
@@ -31,8 +32,8 @@ def run(t, image, home):
             for service, node in zip(services, nodes, strict=True):
                 node.healthy(service["healthcheck"]["test"])
             for node in nodes:
-                node.wait_for(lambda node=node: info(node, "-b", f"{node.name}:19092")["brokers"] == 3, "the other brokers")
-            round_trip(nodes[0], "-b", "ringlog-1:19092")
+                node.wait_for(lambda node=node: info(node)["brokers"] == 3, "the other brokers")
+            round_trip(nodes[1])
             # The same backend as without a profile: a kernel may have no io_uring.
             with t.broker(start=False) as free:
                 backend = wait_until(lambda: re.search(r"backend=\w+ ", free.output()), "the log of a broker")[0]
