@@ -99,6 +99,7 @@ mod tests {
             partition: 0,
             isolation: Isolation::ReadCommitted,
             end: 0,
+            last_stable_offset: 0,
             records: bytes.to_vec().into(),
             aborted,
             outcome: Ok(()),

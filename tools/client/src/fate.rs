@@ -24,6 +24,17 @@ pub enum Fate {
     Marker,
 }
 
+impl Fate {
+    /// The mark of a record that a consumer of committed records does not get, or not yet.
+    pub fn mark(self) -> Option<&'static str> {
+        match self {
+            Fate::Plain | Fate::Committed | Fate::Marker => None,
+            Fate::Aborted => Some("aborted"),
+            Fate::Open | Fate::Unknown => Some("undecided"),
+        }
+    }
+}
+
 impl FetchedBatches {
     /// The whole batches with their fates. Their checksums are not verified.
     ///
@@ -140,6 +151,7 @@ mod tests {
                 partition: 0,
                 isolation: Isolation::ReadUncommitted,
                 end: 5,
+                last_stable_offset: 0,
                 records: bytes.to_vec().into(),
                 aborted: Vec::new(),
                 outcome: Ok(()),

@@ -50,7 +50,7 @@ pub struct Wanted<'a> {
 }
 
 /// Kafka's `isolation.level`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Isolation {
     ReadUncommitted,
     /// Without aborted transactions, and only up to the first open one.
@@ -75,6 +75,7 @@ pub struct FetchedBatches {
     pub isolation: Isolation,
     /// See [`Isolation::end`].
     pub end: i64,
+    pub last_stable_offset: i64,
     /// Whole batches, perhaps with a cut one at the end; they may begin before the asked offset.
     pub records: Bytes,
     /// In the order of their first offsets. Only readers of committed records get them.
@@ -153,6 +154,7 @@ pub async fn fetch<'a>(
                     true => partition.last_stable_offset,
                     false => partition.high_watermark,
                 },
+                last_stable_offset: partition.last_stable_offset,
                 records: partition.records.unwrap_or_default(),
                 aborted,
                 outcome: refused(what, partition.error_code, None),

@@ -9,7 +9,7 @@ use reactor::join_all;
 
 use super::batches::{FetchedBatch, for_each_batch};
 use super::fetch::{FetchConfig, FetchedBatches, Isolation, Position, Wanted, fetch};
-use super::{AskError, Cluster, Topic, Tries};
+use super::{AskError, Cluster, Fate, Topic, Tries};
 
 /// A consumer without a group.
 pub struct Reader {
@@ -33,6 +33,8 @@ struct Cursor {
     /// The last fetch brought nothing, although the partition has more. A broker sends a batch above the limits only for the first
     /// partition with records, so this partition goes first.
     is_starved: bool,
+    /// Below this offset the reader fetches with `read_committed`, to get the list of aborted transactions.
+    committed_until: i64,
 }
 
 impl Cursor {
@@ -65,6 +67,7 @@ impl Reader {
             offsets,
             is_confirmed: false,
             is_starved: false,
+            committed_until: 0,
         };
         self.cursors.insert((name.clone(), partition), cursor);
     }
@@ -85,10 +88,29 @@ impl Reader {
     ///
     /// # Errors
     /// A batch is damaged, a failure is final, or temporary ones have lasted as long as a response may take.
-    pub async fn read(
+    pub fn read(
         &mut self,
         cluster: &Cluster,
         mut visit: impl FnMut(&FetchedBatch<'_>) -> Result<i64, BatchError>,
+    ) -> impl Future<Output = Result<(), AskError>> {
+        self.fetch_once(cluster, move |reader, fetched| reader.take(fetched, &mut visit))
+    }
+
+    /// Like [`Reader::read`], with the outcome of each batch's transaction. It is always known below the last stable offset.
+    pub fn read_with_fates(
+        &mut self,
+        cluster: &Cluster,
+        mut visit: impl FnMut(&FetchedBatch<'_>, Fate) -> Result<i64, BatchError>,
+    ) -> impl Future<Output = Result<(), AskError>> {
+        self.fetch_once(cluster, move |reader, fetched| {
+            reader.take_with_fates(fetched, &mut visit)
+        })
+    }
+
+    async fn fetch_once(
+        &mut self,
+        cluster: &Cluster,
+        mut take: impl FnMut(&mut Reader, FetchedBatches) -> Result<(), AskError>,
     ) -> Result<(), AskError> {
         let tries = self.tries.get_or_insert_with(|| Tries::new(cluster.timeout()));
         if let Some(error) = self.trouble.take() {
@@ -103,7 +125,7 @@ impl Reader {
             match answer {
                 Ok(partitions) => partitions
                     .into_iter()
-                    .try_for_each(|fetched| self.take(fetched, &mut visit))?,
+                    .try_for_each(|fetched| take(self, fetched))?,
                 Err(error) => self.trouble = Some(error),
             }
         }
@@ -120,12 +142,16 @@ impl Reader {
             .filter(|(_, cursor)| !cursor.is_done())
             .collect();
         cursors.sort_by_key(|(_, cursor)| !cursor.is_starved);
-        let mut by_leader: BTreeMap<i32, Vec<Wanted<'_>>> = BTreeMap::new();
+        let mut by_leader: BTreeMap<(i32, Isolation), Vec<Wanted<'_>>> = BTreeMap::new();
         let mut answers = Vec::new();
         for ((topic, partition), cursor) in cursors {
             let (partition, offset) = (*partition, cursor.offsets.start);
+            let isolation = match offset < cursor.committed_until {
+                true => Isolation::ReadCommitted,
+                false => self.isolation,
+            };
             match self.topics[topic].leader(partition) {
-                Ok(leader) => by_leader.entry(leader).or_default().push(Wanted {
+                Ok(leader) => by_leader.entry((leader, isolation)).or_default().push(Wanted {
                     topic,
                     position: Position { partition, offset },
                     max_bytes: None,
@@ -141,9 +167,51 @@ impl Reader {
         }
         let asked = by_leader
             .iter()
-            .map(|(leader, wanted)| fetch(cluster, *leader, wanted, config, self.isolation));
+            .map(|((leader, isolation), wanted)| fetch(cluster, *leader, wanted, config, *isolation));
         answers.extend(join_all(asked).await);
         answers
+    }
+
+    /// Stops before a transaction that has ended, but whose marker lies beyond this fetch. The next fetch asks the leader for its outcome.
+    fn take_with_fates(
+        &mut self,
+        mut fetched: FetchedBatches,
+        mut visit: impl FnMut(&FetchedBatch<'_>, Fate) -> Result<i64, BatchError>,
+    ) -> Result<(), AskError> {
+        // `take` reports a damaged batch, after it has shown the batches before it.
+        let fates = fetched.fates().unwrap_or_default().into_iter();
+        let fates = Vec::from_iter(fates.map(|(batch, fate)| (batch.base_offset().0, fate)));
+        if self.isolation == Isolation::ReadUncommitted {
+            fetched.aborted.clear();
+        }
+        let (key, stable) = (
+            (fetched.topic.clone(), fetched.partition),
+            fetched.last_stable_offset,
+        );
+        let lacks_aborts = fetched.isolation == Isolation::ReadUncommitted;
+        let mut has_stopped = false;
+        self.take(fetched, |batch| {
+            let fate = match fates.binary_search_by_key(&batch.batch.base_offset().0, |(base, _)| *base) {
+                Ok(at) => fates[at].1,
+                Err(_) if batch.batch.attributes().is_transactional() => Fate::Unknown,
+                Err(_) => Fate::Plain,
+            };
+            has_stopped =
+                lacks_aborts && matches!(fate, Fate::Open | Fate::Unknown) && batch.wanted.start < stable;
+            match has_stopped {
+                true => Ok(batch.wanted.start),
+                false => visit(batch, fate),
+            }
+        })?;
+        if let Some(cursor) = self
+            .cursors
+            .get_mut(&key)
+            .filter(|_| has_stopped || !lacks_aborts)
+        {
+            cursor.committed_until = stable;
+        }
+        self.is_catching_up |= has_stopped;
+        Ok(())
     }
 
     fn take(

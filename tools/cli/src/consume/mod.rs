@@ -63,7 +63,7 @@ pub struct Consume {
     #[arg(long, value_name = "PARTITION:FROM-UNTIL,...", conflicts_with_all = ["from", "until", "partitions", "group"])]
     ranges: Option<Ranges>,
     /// read_committed (or committed) leaves out aborted transactions, and stops before an open one. read_uncommitted (or all) prints
-    /// every record.
+    /// every record, and marks aborted ones in JSON and on a terminal.
     #[arg(long, value_enum, value_name = "LEVEL", default_value = "read_uncommitted")]
     isolation_level: IsolationArg,
     /// Join this consumer group: share its partitions, and commit the offsets of printed records.

@@ -2,17 +2,17 @@
 
 use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
 
-use client::{AskError, Cluster, Reader};
+use client::{AskError, Cluster, Fate, Reader};
 use engine::batch::Record;
 use operations::records::{Filter, decoded_json_line};
 use operations::schema::{DecodedRecord, Parts};
 use types::printable;
 
 use super::decoding::Failures;
-use crate::CliError;
 use crate::format::{Field, Format, Piece};
 use crate::output::progress::Throughput;
 use crate::output::time;
+use crate::{CliError, output};
 
 /// Prints and counts records.
 pub struct Printer<'a> {
@@ -28,6 +28,7 @@ pub struct Printer<'a> {
     written: io::Result<()>,
     throughput: Option<Throughput>,
     failures: Failures,
+    has_warned_of_abort: bool,
 }
 
 pub enum Form {
@@ -53,6 +54,7 @@ impl<'a> Printer<'a> {
             written: Ok(()),
             throughput: None,
             failures: Failures::default(),
+            has_warned_of_abort: false,
         }
     }
 
@@ -64,8 +66,8 @@ impl<'a> Printer<'a> {
     /// Fetches once and prints the records, so that none waits until the buffer is full.
     pub async fn print_next(&mut self, cluster: &Cluster, reader: &mut Reader) -> Result<(), AskError> {
         let filter = self.filter;
-        let read = filter.read(cluster, reader, |batch, record, decoded| {
-            self.print(batch.topic, batch.partition, record, decoded)
+        let read = filter.read(cluster, reader, |batch, fate, record, decoded| {
+            self.print(batch.topic, batch.partition, fate, record, decoded)
         });
         read.await?;
         self.flush();
@@ -73,7 +75,17 @@ impl<'a> Printer<'a> {
     }
 
     /// Returns false, without printing the record, if the printer is done.
-    fn print(&mut self, topic: &str, partition: i32, record: &Record<'_>, decoded: &DecodedRecord) -> bool {
+    fn print(
+        &mut self,
+        topic: &str,
+        partition: i32,
+        fate: Fate,
+        record: &Record<'_>,
+        decoded: &DecodedRecord,
+    ) -> bool {
+        if fate == Fate::Aborted && !self.is_done() {
+            self.mark_aborted(topic, partition, record);
+        }
         if self.is_done() {
             return false;
         }
@@ -94,7 +106,7 @@ impl<'a> Printer<'a> {
             ..*record
         };
         self.written = match &self.form {
-            Form::Json => decoded_json_line(topic, partition, record, decoded).try_for_each(|piece| {
+            Form::Json => decoded_json_line(topic, partition, fate, record, decoded).try_for_each(|piece| {
                 // the line feed at the end is a piece of its own
                 match self.is_terminal && piece != "\n" {
                     true => self.out.write_all(printable::json(&piece).as_bytes()),
@@ -119,6 +131,22 @@ impl<'a> Printer<'a> {
             .get_or_insert_with(|| Throughput::start(self.out.get_ref()))
             .add(record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len));
         true
+    }
+
+    /// JSON has a field for the mark. Text in a pipe must keep its bytes, so the mark becomes one warning.
+    fn mark_aborted(&mut self, topic: &str, partition: i32, record: &Record<'_>) {
+        match self.form {
+            Form::Text(_) if self.is_terminal => self.written = self.out.write_all(b"[aborted] "),
+            Form::Text(_) if !self.has_warned_of_abort => {
+                self.has_warned_of_abort = true;
+                output::warn(&format!(
+                    "the output has records of aborted transactions, first {topic}-{partition} at offset {}; \
+                     --isolation-level read_committed leaves them out",
+                    record.offset.0
+                ));
+            }
+            Form::Text(_) | Form::Json => {}
+        }
     }
 
     fn flush(&mut self) {

@@ -48,7 +48,14 @@ pub struct Encoding {
 }
 
 /// The fields of `consume --json` that do not belong to the key or the value.
-const OTHER_FIELDS: [&str; 5] = ["topic", "partition", "offset", "timestamp", "headers"];
+const OTHER_FIELDS: [&str; 6] = [
+    "topic",
+    "partition",
+    "offset",
+    "timestamp",
+    "headers",
+    "transaction",
+];
 /// The endings of the fields that `consume --json --decode` adds to `key` and `value`.
 const ADDED_ENDINGS: [&str; 3] = ["_schema_id", "_schema_guid", "_error"];
 

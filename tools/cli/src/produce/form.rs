@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use client::Fate;
 use operations::records::{Header, JsonRecord};
 use serde_json::Value;
 
@@ -26,6 +27,8 @@ pub struct Entry<'a> {
     pub key: Option<Cow<'a, [u8]>>,
     pub value: Option<Cow<'a, [u8]>>,
     pub headers: Vec<Header>,
+    /// See [`JsonRecord::uncommitted`].
+    pub uncommitted: Option<Fate>,
 }
 
 impl Form {
@@ -61,6 +64,7 @@ impl Form {
             key: record.key.map(Cow::Owned),
             value: record.value.map(Cow::Owned),
             headers: record.headers,
+            uncommitted: record.uncommitted,
         })
     }
 }
@@ -73,6 +77,7 @@ impl<'a> Entry<'a> {
             key: key.map(Cow::Borrowed),
             value: Some(Cow::Borrowed(value)),
             headers: Vec::new(),
+            uncommitted: None,
         }
     }
 }

@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use client::{Acks, Cluster, NewTopic, Partitioner, Producer, Topic};
+use client::{Acks, Cluster, Fate, NewTopic, Partitioner, Producer, Topic};
 use engine::batch::Codec;
 use futures_util::future::{Either, select};
 use operations::records::Header;
@@ -87,6 +87,10 @@ pub struct Produce {
     /// has it.
     #[arg(long, conflicts_with = "partition")]
     repartition: bool,
+    /// Also write the JSON records that are marked as aborted or undecided. By default, an aborted record is left out, and an undecided
+    /// one ends the command.
+    #[arg(long)]
+    include_uncommitted: bool,
     /// none, gzip, snappy, lz4 or zstd.
     #[arg(long, short = 'z', value_name = "CODEC", default_value = "none", value_parser = parse_codec)]
     compression: Codec,
@@ -206,6 +210,7 @@ impl Produce {
             *form == Form::Json || (encoding.is_some_and(Encoding::has_value) && !self.tombstones);
         let mut line_number = 0_u64;
         let mut has_doubted_time = false;
+        let mut has_skipped = false;
         let mut has_checked = false;
         loop {
             let chunk = match next_chunk(&mut lines, sender, pending).await? {
@@ -237,6 +242,25 @@ impl Produce {
                         return Ok(());
                     }
                 };
+                match entry.uncommitted.filter(|_| !self.include_uncommitted) {
+                    None => {}
+                    Some(Fate::Aborted) => {
+                        if !std::mem::replace(&mut has_skipped, true) {
+                            output::warn(&format!(
+                                "records of aborted transactions are left out, first line {line_number}"
+                            ));
+                        }
+                        continue;
+                    }
+                    // Skipping it would lose a record that commits later, and writing it would commit one that aborts.
+                    Some(_) => {
+                        let why = format!(
+                            "line {line_number} belongs to a transaction that may be aborted: consume with --isolation-level read_committed"
+                        );
+                        sender.stop(line_number, CliError::Usage(why));
+                        return Ok(());
+                    }
+                }
                 // Only a warning, because a copy must keep any timestamp.
                 if !has_doubted_time
                     && let Some(Err(doubt)) = entry.timestamp_ms.map(operations::bare_time::milliseconds)

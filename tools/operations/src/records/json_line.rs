@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::iter::{from_fn, once};
 
+use client::Fate;
 use engine::batch::Record;
 use schemas::frame::SchemaKey;
 use serde_json::Value;
@@ -24,9 +25,10 @@ static PLAIN: DecodedRecord = DecodedRecord {
 pub fn json_line<'a>(
     topic: &str,
     partition: i32,
+    fate: Fate,
     record: &Record<'a>,
 ) -> impl Iterator<Item = Piece<'a>> + use<'a> {
-    decoded_json_line(topic, partition, record, &PLAIN)
+    decoded_json_line(topic, partition, fate, record, &PLAIN)
 }
 
 /// A decoded key or value is JSON in place of the string, and `key_schema_id` or `key_schema_guid` names its schema. One that could
@@ -34,6 +36,7 @@ pub fn json_line<'a>(
 pub fn decoded_json_line<'a>(
     topic: &str,
     partition: i32,
+    fate: Fate,
     record: &Record<'a>,
     decoded: &'a DecodedRecord,
 ) -> impl Iterator<Item = Piece<'a>> + use<'a> {
@@ -44,8 +47,12 @@ pub fn decoded_json_line<'a>(
             .chain(field(header.value))
             .chain(fixed("}"))
     });
+    let transaction = fate
+        .mark()
+        .map(|mark| format!(",\"transaction\":\"{mark}\""))
+        .unwrap_or_default();
     let place = format!(
-        ",\"offset\":{},\"partition\":{partition},\"timestamp\":{},\"topic\":{},\"value",
+        ",\"offset\":{},\"partition\":{partition},\"timestamp\":{},\"topic\":{}{transaction},\"value",
         record.offset.0,
         record.timestamp.0,
         Value::from(topic)

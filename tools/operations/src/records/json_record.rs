@@ -2,7 +2,9 @@
 //!
 //! Keys, values and headers are text if they are valid UTF-8. Other bytes are base64, under `key_base64` and
 //! `value_base64`, so that no byte is lost. `null` is Kafka's null, which differs from an empty text.
+//! Only a record that is not committed has `transaction`: `aborted` or `undecided`.
 
+use client::Fate;
 use engine::batch::RecordHeader;
 use serde_json::{Map, Value};
 use types::base64;
@@ -17,6 +19,8 @@ pub struct JsonRecord {
     /// `None`: a tombstone.
     pub value: Option<Vec<u8>>,
     pub headers: Vec<Header>,
+    /// `None`: the record is committed, or belongs to no transaction.
+    pub uncommitted: Option<Fate>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,6 +64,15 @@ impl JsonRecord {
             partition: match partition.map(i32::try_from).transpose() {
                 Ok(partition) if partition.is_none_or(|partition| partition >= 0) => partition,
                 _ => return Err("`partition` is not a partition number".to_owned()),
+            },
+            uncommitted: match object.remove("transaction") {
+                None | Some(Value::Null) => None,
+                Some(mark) => {
+                    let known = [Fate::Aborted, Fate::Unknown]
+                        .into_iter()
+                        .find(|fate| fate.mark() == mark.as_str());
+                    Some(known.ok_or("`transaction` is neither aborted nor undecided")?)
+                }
             },
             timestamp_ms: take_integer(&mut object, "timestamp")?,
             key: take_bytes(&mut object, "key")?.flatten(),
@@ -174,7 +187,7 @@ mod tests {
         let mut printed = Vec::new();
         for record in &records {
             let record = record.unwrap();
-            let line: String = json_line("t", 3, &record).collect();
+            let line: String = json_line("t", 3, Fate::Committed, &record).collect();
             let json: Value = serde_json::from_str(&line).unwrap();
             assert_eq!(line, format!("{json}\n"));
             let read = JsonRecord::parse(line.as_bytes()).unwrap();
@@ -220,6 +233,7 @@ mod tests {
             r#"{"value":"v","value_base64":"dg=="}"#,
             r#"{"value_base64":"dg"}"#,
             r#"{"value":"v","partition":-1}"#,
+            r#"{"value":"v","transaction":true}"#,
             r#"{"value":"v","timestamp":"now"}"#,
             r#"{"value":"v","headers":[{"value":"v"}]}"#,
             r#"{"value":"v"#,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use client::{
-    AskError, Cluster, FetchConfig, FetchedBatch, Isolation, OffsetSpec, Reader, Topic, list_offsets,
+    AskError, Cluster, Fate, FetchConfig, FetchedBatch, Isolation, OffsetSpec, Reader, Topic, list_offsets,
 };
 use engine::batch::Record;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -179,7 +179,7 @@ impl Search<'_> {
         let mut reader = Reader::new(self.filter.isolation, FetchConfig::default());
         reader.add(self.topic, self.partition, offsets);
         while next.is_none() && !reader.is_done() {
-            let read = self.filter.read(self.cluster, &mut reader, |_, record, _| {
+            let read = self.filter.read(self.cluster, &mut reader, |_, _, record, _| {
                 match count == limit {
                     true => next = Some(record.offset.0),
                     false => count += 1,
@@ -198,22 +198,24 @@ impl Filter<'_> {
         self,
         cluster: &Cluster,
         reader: &mut Reader,
-        mut visit: impl FnMut(&FetchedBatch<'_>, &Record<'_>, &DecodedRecord) -> bool,
+        mut visit: impl FnMut(&FetchedBatch<'_>, Fate, &Record<'_>, &DecodedRecord) -> bool,
     ) -> Result<(), AskError> {
         let Some(decoder) = self.decoder else {
             let plain = DecodedRecord::default();
-            let read = reader.read(cluster, |batch| {
+            let read = reader.read_with_fates(cluster, |batch, fate| {
                 batch.for_each_record(|record| {
-                    self.matcher.is_some_and(|matcher| !matcher.takes(record)) || visit(batch, record, &plain)
+                    self.matcher.is_some_and(|matcher| !matcher.takes(record))
+                        || visit(batch, fate, record, &plain)
                 })
             });
             return read.await;
         };
-        let mut visit_match = |batch: &FetchedBatch<'_>, record: &Record<'_>, decoded: &DecodedRecord| {
-            self.matcher
-                .is_some_and(|matcher| !matcher.takes_decoded(record, decoded))
-                || visit(batch, record, decoded)
-        };
+        let mut visit_match =
+            |batch: &FetchedBatch<'_>, fate: Fate, record: &Record<'_>, decoded: &DecodedRecord| {
+                self.matcher
+                    .is_some_and(|matcher| !matcher.takes_decoded(record, decoded))
+                    || visit(batch, fate, record, decoded)
+            };
         decoder.read(cluster, reader, &mut visit_match).await
     }
 }

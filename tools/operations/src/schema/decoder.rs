@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use client::{AskError, Cluster, FetchedBatch, Reader};
+use client::{AskError, Cluster, Fate, FetchedBatch, Reader};
 use engine::batch::Record;
 use schemas::frame::{self, Frame, SchemaKey};
 
@@ -23,6 +23,8 @@ impl Side {
         [record.key, record.value][self as usize]
     }
 }
+
+type Visitor<'a> = dyn FnMut(&FetchedBatch<'_>, Fate, &Record<'_>, &DecodedRecord) -> bool + 'a;
 
 pub struct Decoder {
     parts: Parts,
@@ -177,18 +179,18 @@ impl Decoder {
         &self,
         cluster: &Cluster,
         reader: &mut Reader,
-        visit: &mut dyn FnMut(&FetchedBatch<'_>, &Record<'_>, &DecodedRecord) -> bool,
+        visit: &mut Visitor<'_>,
     ) -> Result<(), AskError> {
         // Not after a stop: with a slow registry, a failure could expire before its record is shown.
         if !self.has_stopped.get() {
             self.forget_old_failures();
         }
         let mut wanted: Vec<Vec<SchemaKey>> = Vec::new();
-        let read = reader.read(cluster, |batch| {
+        let read = reader.read_with_fates(cluster, |batch, fate| {
             let mut stop = None;
             let end = batch.for_each_record(|record| {
                 if self.is_ready(record) {
-                    return stop.is_some() || visit(batch, record, &self.decode(record));
+                    return stop.is_some() || visit(batch, fate, record, &self.decode(record));
                 }
                 stop.get_or_insert(record.offset.0);
                 let keys = self.keys(record);

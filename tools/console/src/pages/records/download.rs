@@ -4,7 +4,7 @@
 use std::cell::Cell;
 
 use bytes::Bytes;
-use client::{AskError, NoRegistry};
+use client::{AskError, Fate, NoRegistry};
 use engine::batch::{Record, RecordIter};
 use operations::Choice;
 use operations::records::{Ranges, decoded_json_line};
@@ -56,13 +56,13 @@ pub async fn lines(visit: &Visit) -> Outcome {
     let content = written_by(|writer| async move {
         let _turn = turn;
         let (mut chunk, mut effort) = (String::new(), Effort::default());
-        let write = async |partition, record: &Record<'_>| {
+        let write = async |partition, fate, record: &Record<'_>| {
             let decoded = match decodes {
                 true => query.decoded(record).await,
                 false => DecodedRecord::default(),
             };
             effort.add(cost(&decoded)).await;
-            for piece in decoded_json_line(&query.topic, partition, record, &decoded) {
+            for piece in decoded_json_line(&query.topic, partition, fate, record, &decoded) {
                 chunk.push_str(&piece);
                 if chunk.len() >= CHUNK_BYTES {
                     writer.send(std::mem::take(&mut chunk)).await;
@@ -95,7 +95,7 @@ pub async fn bytes(visit: &Visit) -> Outcome {
     let content = written_by(|writer| async move {
         let _turn = turn;
         let outcome = Cell::new(Err(address.not_found()));
-        let write = async |_, record: &Record<'_>| {
+        let write = async |_, _, record: &Record<'_>| {
             let decoded;
             let bytes = match side.of(record) {
                 // An empty file would pass for an empty value.
@@ -132,7 +132,7 @@ pub async fn for_each_record(
     mut scan: Scan,
     query: &Query,
     mut begin: Option<&Writer>,
-    mut write: impl AsyncFnMut(i32, &Record<'_>),
+    mut write: impl AsyncFnMut(i32, Fate, &Record<'_>),
 ) -> Result<(), Failure> {
     let (mut unpacker, mut effort) = (Unpacker::default(), Effort::default());
     while !scan.is_done() {
@@ -157,7 +157,7 @@ pub async fn for_each_record(
                             None => sieve.takes_decoded(&record, &mut effort).await,
                         };
                     if is_match {
-                        write(origin.partition, &record).await;
+                        write(origin.partition, origin.fate, &record).await;
                     }
                     effort.add(0).await;
                 }

@@ -131,7 +131,9 @@ pub fn whole(query: &Query, row: &Row, setting: Setting) -> Markup {
             div.record-about {
                 (facts(row))
                 div.record-actions {
-                    @if setting == Setting::InList && query.may_resend { a.button href=(link("record-resend")) { "Send again" } }
+                    @if setting == Setting::InList && query.may_resend && row.fate.mark().is_none() {
+                        a.button href=(link("record-resend")) { "Send again" }
+                    }
                     @if row.size_bytes <= COPIED_BYTES_MAX {
                         button.scripted type="button" data-copy-from=(json_link(query, row)) { "Copy as JSON" }
                     }

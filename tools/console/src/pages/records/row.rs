@@ -158,7 +158,8 @@ impl Row {
                 None => Value::Null,
                 Some(bytes_max) if weight <= bytes_max => {
                     let line: String =
-                        operations::records::json_line(origin.topic, origin.partition, record).collect();
+                        operations::records::json_line(origin.topic, origin.partition, origin.fate, record)
+                            .collect();
                     serde_json::from_str(&line).unwrap_or_default()
                 }
                 // Without `value`, `produce --json` rejects this object: it cannot pass for the record.

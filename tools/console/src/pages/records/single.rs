@@ -104,7 +104,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     let actions = html! {
         a.button href=(markup::json_link(query, &row)) { "Download as JSON" }
         a.button href=(Link::records(&query.topic)) { "All records" }
-        @if query.may_resend {
+        @if query.may_resend && row.fate.mark().is_none() {
             a.button.primary href=(query.record_link("record-resend", row.partition, row.offset)) { "Send again" }
         }
     };
