@@ -1,14 +1,13 @@
 //! `ringlog produce`: writes lines of standard input, or whole files, as records.
 //!
 //! [`lines`] reads the lines, [`form`] parses them, [`encoding`] applies schemas, [`pending`] collects the records, and [`sender`]
-//! sends them. [`files`] reads the files, and [`placement`] checks the partitioner before the first tombstone.
+//! sends them. [`files`] reads the files.
 
 mod encoding;
 mod files;
 mod form;
 mod lines;
 mod pending;
-mod placement;
 mod sender;
 mod template;
 
@@ -22,7 +21,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use client::{Acks, Cluster, Fate, NewTopic, Partitioner, Producer, Topic};
 use engine::batch::Codec;
 use futures_util::future::{Either, select};
-use operations::records::Header;
+use operations::records::{Header, tombstone_warning};
 
 use self::encoding::{Encoding, EncodingFlags};
 use self::form::{Entry, Form};
@@ -272,7 +271,7 @@ impl Produce {
                 }
                 if !has_checked && pending.places_tombstone(&entry) {
                     has_checked = true;
-                    placement::check(cluster, topic, pending.partitioner).await;
+                    check_placement(cluster, topic, pending.partitioner).await;
                 }
                 let is_large = line.len() > LARGE_LINE_BYTES;
                 if is_large {
@@ -310,7 +309,7 @@ impl Produce {
                 .map_err(CliError::Usage)?;
             if !has_checked && pending.places_tombstone(&entry) {
                 has_checked = true;
-                placement::check(cluster, topic, pending.partitioner).await;
+                check_placement(cluster, topic, pending.partitioner).await;
             }
             // An empty batch has room for any record.
             let _ = pending.add(&entry, 1);
@@ -435,6 +434,12 @@ impl Produce {
             }
         }
         Ok(cluster.led_topic(name).await?)
+    }
+}
+
+async fn check_placement(cluster: &Cluster, topic: &Topic, partitioner: Partitioner) {
+    if let Some(warning) = tombstone_warning(cluster, topic, partitioner).await {
+        output::warn(&warning);
     }
 }
 

@@ -9,6 +9,7 @@ mod json_record;
 mod matcher;
 mod needle;
 mod offset_target;
+mod placement;
 mod ranges;
 mod text_search;
 
@@ -20,5 +21,6 @@ pub use json_record::{Header, JsonRecord};
 pub use matcher::Matcher;
 pub use needle::Case;
 pub use offset_target::{Filter, OffsetTarget, parse_offset_target};
+pub use placement::tombstone_warning;
 pub use ranges::Ranges;
 pub use text_search::TextSearch;

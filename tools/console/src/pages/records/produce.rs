@@ -1,13 +1,12 @@
 //! Writes one record. The form becomes a line for `produce --json`, and that line is what gets written.
 
-use client::{AskError, Producer, Topic};
+use client::{AskError, Partitioner, Producer, Topic};
 use engine::batch::BatchBuilder;
 use maud::{Markup, html};
 use net::client::ClientOptions;
 use operations::CommandLine;
 use operations::Quoted;
-use operations::records::Header;
-use operations::records::JsonRecord;
+use operations::records::{Header, JsonRecord, tombstone_warning};
 use operations::schema::{Encoder, SchemaChoice};
 use serde_json::{Value, json};
 use types::{Offset, Timestamp};
@@ -84,17 +83,27 @@ pub async fn deliver(
         (None, Some(key)) => client::partition_of_key(key, topic.partitions.len()) as i32,
         (None, None) => (reactor::random_u64() % topic.partitions.len().max(1) as u64) as i32,
     };
+    let warning = match (chosen, &record.key, &record.value) {
+        (None, Some(_), None) => tombstone_warning(&visit.cluster, &topic, Partitioner::default()).await,
+        _ => None,
+    };
     let shown = Link::to("record")
         .with("topic", &topic.name)
         .with("partition", partition);
     let offset = send(visit, topic, partition, record).await.map_err(unsure)?;
+    let mut text = format!("The record was written to partition {partition} at offset {offset}.");
+    let mut json = json!({"records": 1, "partition": partition, "offset": offset});
+    if let Some(warning) = warning {
+        text = format!("{text} Warning: {warning}.");
+        json["warning"] = warning.into();
+    }
     Ok(Reply::Done {
         to: shown.with("offset", offset),
         notice: Notice {
-            text: format!("The record was written to partition {partition} at offset {offset}."),
+            text,
             command: format!("printf '%s\\n' {} | {command}", Quoted(input)),
         },
-        json: json!({"records": 1, "partition": partition, "offset": offset}),
+        json,
     })
 }
 

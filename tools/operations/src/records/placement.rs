@@ -4,8 +4,6 @@ use client::{
     AskError, Cluster, FetchConfig, Isolation, OffsetSpec, Partitioner, Reader, Topic, list_offsets,
 };
 
-use crate::output;
-
 /// The sample: the newest records of the first partitions that have some. One fetch brings it.
 const PARTITIONS_MAX: usize = 8;
 const RECORDS_MAX: i64 = 100;
@@ -19,18 +17,16 @@ struct Sample {
 }
 
 /// Says nothing if the topic cannot be read: a producer needs no permission for that.
-pub async fn check(cluster: &Cluster, topic: &Topic, partitioner: Partitioner) {
+pub async fn tombstone_warning(cluster: &Cluster, topic: &Topic, partitioner: Partitioner) -> Option<String> {
     // Own connections: records must not wait behind a fetch that is given up.
     let timeout = cluster.broker_timeout();
     let cluster = cluster.beside(timeout, ANSWER_BYTES_MAX);
-    if let Ok(Ok(sample)) = reactor::timeout(timeout, Box::pin(Sample::read(&cluster, topic))).await
-        && let Some(doubt) = sample.doubt(partitioner)
-    {
-        output::warn(&format!(
-            "tombstones may miss their keys in topic {}: {doubt}",
-            topic.name
-        ));
-    }
+    let sample = reactor::timeout(timeout, Box::pin(Sample::read(&cluster, topic))).await;
+    let doubt = sample.ok()?.ok()?.doubt(partitioner)?;
+    Some(format!(
+        "tombstones may miss their keys in topic {}: {doubt}",
+        topic.name
+    ))
 }
 
 impl Sample {
