@@ -44,9 +44,9 @@ pub struct Consume {
     #[arg(long = "partition", short, value_name = "N", conflicts_with = "group")]
     partitions: Vec<i32>,
     /// Only records with this key. All partitions are searched, because producers differ in where they put a key. Takes the escapes
-    /// of -K.
-    #[arg(long, value_name = "KEY", conflicts_with = "group", value_parser = parse_escaped)]
-    key: Option<Unescaped>,
+    /// of -K, or the key as the web console shows it.
+    #[arg(long, value_name = "KEY", conflicts_with = "group")]
+    key: Option<String>,
     /// Only records with this text in their key, their value, or the name or value of a header. Upper and lower case differ.
     #[arg(long, value_name = "TEXT", conflicts_with = "group")]
     contains: Option<String>,
@@ -180,11 +180,7 @@ impl Consume {
             .as_deref()
             .map(|text| TextSearch::as_shown(text, case));
         let text = shown.or_else(|| self.contains.as_deref().map(TextSearch::exact));
-        Matcher::new(
-            self.key.as_ref().map(|key| &key.0[..]),
-            text,
-            self.filters.clone(),
-        )
+        Matcher::new(self.key.as_deref(), text, self.filters.clone())
     }
 
     fn filter<'a>(&self, matcher: &'a Matcher, decoder: Option<&'a Decoder>) -> Filter<'a> {

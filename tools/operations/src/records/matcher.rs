@@ -5,13 +5,12 @@ use std::ops::Range;
 
 use engine::batch::Record;
 
-use super::needle::{Case, Needle};
 use super::{FieldFilter, TextSearch};
 use crate::schema::DecodedRecord;
 
 #[derive(Debug, Clone)]
 pub struct Matcher {
-    key: Option<Needle>,
+    key: Option<TextSearch>,
     text: Option<TextSearch>,
     filters: Vec<FieldFilter>,
     decoding_error: OnceCell<String>,
@@ -19,9 +18,9 @@ pub struct Matcher {
 
 impl Matcher {
     /// A record must meet all conditions.
-    pub fn new(key: Option<&[u8]>, text: Option<TextSearch>, filters: Vec<FieldFilter>) -> Matcher {
+    pub fn new(key: Option<&str>, text: Option<TextSearch>, filters: Vec<FieldFilter>) -> Matcher {
         Matcher {
-            key: key.map(|key| Needle::new(key, Case::Match)),
+            key: key.map(TextSearch::of_key),
             text,
             filters,
             decoding_error: OnceCell::new(),
@@ -29,7 +28,7 @@ impl Matcher {
     }
 
     pub fn key(&self) -> Option<&[u8]> {
-        self.key.as_ref().map(Needle::bytes)
+        self.key.as_ref().map(TextSearch::typed)
     }
 
     pub fn takes_all(&self) -> bool {
@@ -48,7 +47,10 @@ impl Matcher {
     pub fn takes_decoded(&self, record: &Record<'_>, decoded: &DecodedRecord) -> bool {
         let key = decoded.texts()[0];
         let unquoted = key.and_then(|key| key.strip_prefix(b"\"")?.strip_suffix(b"\""));
-        if self.key.is_some() && ![record.key, key, unquoted].contains(&self.key()) {
+        let mut forms = [record.key, key, unquoted].into_iter().flatten();
+        if let Some(wanted) = &self.key
+            && !forms.any(|form| wanted.is_all_of(form))
+        {
             return false;
         }
         let is_taken =
@@ -78,7 +80,7 @@ impl Matcher {
 
     /// False if the decompressed records of a batch cannot hold a match. Most batches of a search end here, without being parsed.
     pub fn may_take_any(&self, records: &[u8]) -> bool {
-        self.key.iter().all(|key| key.is_in(records))
+        self.key.iter().all(|key| key.may_be_in(records))
             && self.text.iter().all(|text| text.may_be_in(records))
             && self.filters.iter().all(|filter| filter.may_take_any(records))
     }

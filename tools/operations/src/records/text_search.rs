@@ -12,7 +12,7 @@ use std::ops::Range;
 
 use types::LeanSort;
 
-use super::escape::{is_likely_text, parse_hex};
+use super::escape::{hex, is_likely_text, parse_hex, unescape};
 use super::json_path::is_container;
 use super::needle::{Case, Needle};
 
@@ -66,6 +66,32 @@ impl TextSearch {
         }
     }
 
+    /// For [`TextSearch::is_all_of`]: a key with the escapes of `--key`, or as the console shows it.
+    pub(super) fn of_key(text: &str) -> TextSearch {
+        let mut search = TextSearch::as_shown(text, Case::Match);
+        search
+            .literals
+            .insert(0, Needle::new(&unescape(text), Case::Match));
+        search.literals.dedup_by(|a, b| a.bytes() == b.bytes());
+        let binary = parse_hex(text).filter(|bytes| hex(bytes) == text && is_binary(bytes));
+        search.binary = binary.map(|bytes| Needle::new(&bytes, Case::Match));
+        search
+    }
+
+    /// The bytes that the user has typed.
+    pub(super) fn typed(&self) -> &[u8] {
+        self.literals[0].bytes()
+    }
+
+    pub(super) fn is_all_of(&self, bytes: &[u8]) -> bool {
+        let json = bytes.trim_ascii();
+        self.literals
+            .iter()
+            .chain(&self.binary)
+            .any(|needle| needle.bytes() == bytes)
+            || (json.len() <= COMPACTED_BYTES_MAX && self.find_in_json(json) == Some(0..json.len()))
+    }
+
     /// False if no key, value or header among these bytes can have the text. It parses nothing.
     pub fn may_be_in(&self, bytes: &[u8]) -> bool {
         let mut needles = self.literals.iter().chain(&self.binary);
@@ -78,11 +104,10 @@ impl TextSearch {
 
     /// Whether one key, value or header has the text. `json` is what its schema makes of it.
     pub fn is_in(&self, bytes: &[u8], json: Option<&[u8]>) -> bool {
-        let is_binary = || !str::from_utf8(bytes).is_ok_and(is_likely_text);
         self.find(bytes).is_some()
             || match json {
                 Some(json) => self.find(json).is_some(),
-                None => self.binary.as_ref().is_some_and(|needle| needle.is_in(bytes)) && is_binary(),
+                None => self.binary.as_ref().is_some_and(|needle| needle.is_in(bytes)) && is_binary(bytes),
             }
     }
 
@@ -104,6 +129,10 @@ impl TextSearch {
         let first = positions.next()?;
         Some(first..positions.last().unwrap_or(first) + 1)
     }
+}
+
+fn is_binary(bytes: &[u8]) -> bool {
+    !str::from_utf8(bytes).is_ok_and(is_likely_text)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -216,6 +245,25 @@ mod tests {
             search.find(compact.as_bytes()).map(|at| &compact[at]),
             Some(r#"full","items":["#)
         );
+    }
+
+    /// Breaks in production: a key that the user has copied from the page finds nothing.
+    #[test]
+    fn a_shown_key_finds_only_the_whole_key() {
+        for (text, stored, is_found) in [
+            (r#"{"id": 7}"#, r#"{"id":7}"#, true),
+            (r#"{"id": "a\\b"}"#, r#"{ "id" : "a\\b" }"#, true),
+            ("00 00 00 07", "\0\0\0\x07", true),
+            (r"a\u{1b}", "a\x1b", true),
+            (r"a\x1b", "a\x1b", true),
+            (r#"{"id": 7}"#, r#"[{"id":7}]"#, false),
+            (r#"{"id": "a b"}"#, r#"{"id":"ab"}"#, false),
+            ("61", "a", false),
+        ] {
+            let search = TextSearch::of_key(text);
+            assert_eq!(search.is_all_of(stored.as_bytes()), is_found, "{text}");
+            assert!(!is_found || search.may_be_in(stored.as_bytes()), "{text}");
+        }
     }
 
     #[test]

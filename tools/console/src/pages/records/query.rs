@@ -83,7 +83,7 @@ impl Query {
             topic: fields.required("topic")?.to_owned(),
             partition: fields.number("partition")?,
             matcher: Matcher::new(
-                fields.get("key").map(operations::records::unescape).as_deref(),
+                fields.get("key"),
                 fields.get("text").map(|text| TextSearch::as_shown(text, case)),
                 Vec::from_iter(filter(fields)?),
             ),
