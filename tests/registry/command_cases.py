@@ -159,6 +159,12 @@ def records(t, shell, broker):
         assert code == 1 and "mixed-0 at offset 1" in err and "2 of 4 records" in err, err
         assert shell.records("mixed --decode --group readers") == []
 
+    with t.case("keys that are longs or UUIDs are not taken for schema ids"):
+        schema_id = broker.registry.register("counts-value", record("Count", n="long"))
+        keys = [f"{schema_id:010x}818202", f"{999_999:010x}818202", "0012" + "ab" * 14]
+        shell.feed("produce counts --encode --format %k{hex}=%v", *(key + '={"n":1}' for key in keys))
+        assert [base64.b64decode(found["key_base64"]).hex() for found in shell.records("counts --decode")] == keys
+
     with t.case("a context has its own ids and references"):
         shell.feed("schema register :.eu:money -", record("Money", euros="int"))
         shell.feed("schema register :.eu:prices-value - --reference Money=money", record("Price", net="Money"))

@@ -10,8 +10,8 @@ use reactor::Instant;
 use schemas::frame::SchemaKey;
 use schemas::{Referenced, Schema, Strictness};
 
-use super::entry::{Deleted, Entry, Reference, Version};
-use super::registry::Registry;
+use super::entry::{Deleted, Entry, Reference, Version, items, text};
+use super::registry::{Registry, escaped};
 use crate::Error;
 
 /// A guess: more than the versions in the topics of one command.
@@ -32,6 +32,8 @@ pub struct Catalog(RefCell<BTreeMap<SchemaKey, Kept>>);
 
 struct Kept {
     schema: Loaded,
+    /// False if the registry denies the schema, or has it only in subjects of values.
+    may_be_of_keys: bool,
     bytes: usize,
     loaded_at: Instant,
 }
@@ -39,6 +41,10 @@ struct Kept {
 impl Catalog {
     pub fn get(&self, key: SchemaKey) -> Option<Loaded> {
         self.0.borrow().get(&key).map(|kept| kept.schema.clone())
+    }
+
+    pub fn may_be_of_keys(&self, key: SchemaKey) -> bool {
+        self.0.borrow().get(&key).is_some_and(|kept| kept.may_be_of_keys)
     }
 
     pub fn failure_count(&self) -> usize {
@@ -71,7 +77,13 @@ impl Catalog {
                 self.0.borrow_mut().retain(|key, _| keys.contains(key));
             }
             let parsed = async { parse(registry, &registry.schema(*key, context).await?, context).await };
-            let (schema, bytes) = match parsed.await {
+            let parsed = parsed.await;
+            let may_be_of_keys = match (&parsed, *key) {
+                (Ok(_), id @ SchemaKey::Id(_)) => !is_only_of_values(registry, id, context).await,
+                (Err(Error::Registry(error)), _) => !matches!(error.status, 403 | 404),
+                _ => true,
+            };
+            let (schema, bytes) = match parsed {
                 Ok((schema, bytes)) => (Ok(Rc::new(schema)), bytes),
                 Err(error) => (Err(error.to_string()), 0),
             };
@@ -80,12 +92,26 @@ impl Catalog {
                 *key,
                 Kept {
                     schema,
+                    may_be_of_keys,
                     bytes,
                     loaded_at,
                 },
             );
         }
     }
+}
+
+async fn is_only_of_values(registry: Registry<'_>, id: SchemaKey, context: &str) -> bool {
+    let target = format!(
+        "/schemas/ids/{id}/versions?deleted=true&subject={}",
+        escaped(context)
+    );
+    let uses = registry.get(&target).await.unwrap_or_default();
+    let uses = items(&uses);
+    !uses.is_empty()
+        && uses
+            .iter()
+            .all(|found| text(&found["subject"]).ends_with("-value"))
 }
 
 /// The schema, and the bytes of all its texts. Only the context of `subject` counts.

@@ -139,7 +139,20 @@ impl Decoder {
             let json = loaded.and_then(|loaded| guarded(|| loaded.decode(&payload)));
             Some(Decoded { schema, json })
         });
+        let key = key.filter(|key| !self.is_plain_key(record, key));
         DecodedRecord { key, value }
+    }
+
+    /// A long from 2^24 on begins like a schema id, and so does one binary UUID in 256. A key of such a length has a schema only if
+    /// that schema is in use for keys, and decodes it.
+    fn is_plain_key(&self, record: &Record<'_>, key: &Decoded) -> bool {
+        let is_ambiguous = matches!(record.key.map(<[u8]>::len), Some(8 | 16))
+            && !record
+                .headers
+                .iter()
+                .any(|header| header.key == frame::KEY_HEADER.as_bytes());
+        let is_unfit = || key.json.is_err() && matches!(self.catalog.get(key.schema), Some(Ok(_)));
+        is_ambiguous && (!self.catalog.may_be_of_keys(key.schema) || is_unfit())
     }
 
     /// The reverse of [`Decoder::decode`]: new bytes for the key or the value of a record, with the same schema and the same message
