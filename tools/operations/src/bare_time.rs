@@ -9,7 +9,7 @@ use types::ErrorCode;
 use crate::time;
 
 /// Seconds since the epoch, from 2001 to 2099.
-const PLAUSIBLE_SECONDS: Range<i64> = 1_000_000_000..4_102_444_800;
+pub(crate) const PLAUSIBLE_SECONDS: Range<i64> = 1_000_000_000..4_102_444_800;
 const YEAR_MS: i64 = 365 * 86_400_000;
 
 /// Milliseconds since the epoch, unless the number looks like a time in another unit, or like a date without its separators.

@@ -16,7 +16,7 @@ pub struct Step {
 
 /// A value at the end of a path.
 pub enum Leaf<'a> {
-    /// Also a field that is missing.
+    Missing,
     Null,
     /// The content of a string, or bytes that are not JSON.
     Text(Cow<'a, [u8]>),
@@ -34,17 +34,45 @@ impl Step {
         }
     }
 
-    /// The values of this field, if `json` is an object. Upper and lower case are equal in its name.
-    pub fn fields_of<'a>(&self, json: &'a [u8]) -> impl Iterator<Item = &'a [u8]> {
-        let json = json.trim_ascii_start();
-        let mut items = items(if json.starts_with(b"{") { json } else { b"" });
-        let members = std::iter::from_fn(move || items.next().zip(items.next()));
-        members.filter_map(|(name, value)| {
-            let name = content(name);
-            let is_named = |known: &str| name.eq_ignore_ascii_case(known.as_bytes());
-            (is_named(&self.name) || is_named(&self.joined)).then_some(value)
+    /// The rest of a field's name behind this step. Upper and lower case are equal.
+    fn strip_from<'a>(&self, name: &'a [u8]) -> Option<&'a [u8]> {
+        [&self.name, &self.joined].into_iter().find_map(|known| {
+            let (start, rest) = name.split_at_checked(known.len())?;
+            (matches!(rest, [] | [b'.', ..]) && start.eq_ignore_ascii_case(known.as_bytes())).then_some(rest)
         })
     }
+}
+
+/// The values of the fields with which the path begins, each with the rest of the path. A flat name like `log.level` takes several steps.
+pub fn fields<'a>(json: &'a [u8], path: &'a [Step]) -> impl Iterator<Item = (&'a [u8], &'a [Step])> {
+    members(json).filter_map(move |(name, value)| {
+        let name = content(name);
+        let mut rest = &*name;
+        for (at, step) in path.iter().enumerate() {
+            match step.strip_from(rest)? {
+                [] => return Some((value, &path[at + 1..])),
+                [_dot, more @ ..] => rest = more,
+            }
+        }
+        None
+    })
+}
+
+/// The quoted names and the values, if `json` is an object.
+fn members(json: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
+    let json = json.trim_ascii_start();
+    let mut items = items(if json.starts_with(b"{") { json } else { b"" });
+    std::iter::from_fn(move || items.next().zip(items.next()))
+}
+
+/// Kafka Connect's `JsonConverter` wraps each row as `{"schema": ..., "payload": ROW}`.
+fn connect_payload(json: &[u8]) -> Option<&[u8]> {
+    let mut members = members(json);
+    members.next().filter(|(name, _)| *name == br#""schema""#)?;
+    members
+        .next()
+        .filter(|(name, _)| *name == br#""payload""#)
+        .map(|(_, row)| row)
 }
 
 /// Whether the bytes begin as an object or an array does.
@@ -68,13 +96,19 @@ fn descend(json: &[u8], path: &[Step], test: &dyn Fn(Leaf<'_>) -> bool, depth: u
                 },
                 rest @ ..,
             ],
-        ) => enter(items(json).nth(*at).unwrap_or(b"null"), rest),
+        ) => match items(json).nth(*at) {
+            Some(element) => enter(element, rest),
+            None => test(Leaf::Missing),
+        },
         (Some(b'['), _) => items(json).any(|element| enter(element, path)),
-        (_, [step, rest @ ..]) => {
-            let mut values = step.fields_of(json).peekable();
+        (_, [_, ..]) => {
+            let mut values = fields(json, path).peekable();
             match values.peek() {
-                Some(_) => values.any(|value| enter(value, rest)),
-                None => test(Leaf::Null),
+                Some(_) => values.any(|(value, rest)| enter(value, rest)),
+                None => match connect_payload(json).filter(|_| depth == 0) {
+                    Some(payload) => enter(payload, path),
+                    None => test(Leaf::Missing),
+                },
             }
         }
         (Some(b'"'), []) => test(Leaf::Text(content(json))),

@@ -1,11 +1,11 @@
 //! Selects records by their key, by a text in them, and by their fields: `--key`, `--contains`, `--search` and `--filter`.
 
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell, RefCell};
 use std::ops::Range;
 
 use engine::batch::Record;
 
-use super::{FieldFilter, TextSearch};
+use super::{FieldFilter, FieldPath, TextSearch};
 use crate::schema::DecodedRecord;
 
 #[derive(Debug, Clone)]
@@ -14,6 +14,9 @@ pub struct Matcher {
     text: Option<TextSearch>,
     filters: Vec<FieldFilter>,
     decoding_error: OnceCell<String>,
+    /// Fields of the filters that no record has had so far.
+    unseen: RefCell<Vec<FieldPath>>,
+    has_read: Cell<bool>,
 }
 
 impl Matcher {
@@ -22,6 +25,8 @@ impl Matcher {
         Matcher {
             key: key.map(TextSearch::of_key),
             text,
+            unseen: RefCell::new(filters.iter().flat_map(FieldFilter::paths).cloned().collect()),
+            has_read: Cell::new(false),
             filters,
             decoding_error: OnceCell::new(),
         }
@@ -53,6 +58,10 @@ impl Matcher {
         {
             return false;
         }
+        self.has_read.set(true);
+        self.unseen
+            .borrow_mut()
+            .retain(|path| !path.is_in(record, decoded));
         let is_taken =
             self.has_text(record, decoded) && self.filters.iter().all(|filter| filter.takes(record, decoded));
         if let Some(value) = decoded.value.as_ref().filter(|_| !is_taken)
@@ -80,9 +89,12 @@ impl Matcher {
 
     /// False if the decompressed records of a batch cannot hold a match. Most batches of a search end here, without being parsed.
     pub fn may_take_any(&self, records: &[u8]) -> bool {
-        self.key.iter().all(|key| key.may_be_in(records))
-            && self.text.iter().all(|text| text.may_be_in(records))
-            && self.filters.iter().all(|filter| filter.may_take_any(records))
+        let may_match = || {
+            self.text.iter().all(|text| text.may_be_in(records))
+                && self.filters.iter().all(|filter| filter.may_take_any(records))
+        };
+        // The warning of a missing field is true only if no batch with that field was skipped.
+        self.key.iter().all(|key| key.may_be_in(records)) && (!self.unseen.borrow().is_empty() || may_match())
     }
 
     /// Where the text first occurs.
@@ -90,11 +102,21 @@ impl Matcher {
         self.text.as_ref()?.find(bytes)
     }
 
-    /// A warning if a record was rejected whose value could not be decoded: it might have matched.
+    /// A warning if a record was rejected whose value could not be decoded, or if a filter names a field that no record had.
     pub fn warning(&self) -> Option<String> {
-        let why = self.decoding_error.get()?;
+        if let Some(why) = self.decoding_error.get() {
+            return Some(format!(
+                "matches may be missing, because some values could not be decoded by {why}"
+            ));
+        }
+        let name = self
+            .unseen
+            .borrow()
+            .first()
+            .filter(|_| self.has_read.get())?
+            .name();
         Some(format!(
-            "matches may be missing, because some values could not be decoded by {why}"
+            "no record that was read has the field {name}; a nested field needs its whole path, like customer.city"
         ))
     }
 }

@@ -15,7 +15,7 @@ mod text_search;
 
 pub use draft::{Draft, Notation, header_lines, parse_header_lines};
 pub use escape::{escape, hex, hex_byte, is_likely_text, unescape};
-pub use field_filter::FieldFilter;
+pub use field_filter::{FieldFilter, FieldPath, parse_paths};
 pub use json_line::{decoded_json_line, json_line};
 pub use json_record::{Header, JsonRecord};
 pub use matcher::Matcher;

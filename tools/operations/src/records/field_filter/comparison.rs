@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 
 use schemas::value::{Decimal, Value};
 
+use super::moment::Moment;
 use crate::records::json_path::Leaf;
 use crate::records::needle::{Case, Needle, fold};
 
@@ -30,6 +31,7 @@ pub struct Comparison {
     text: Needle,
     /// The nearest double, and the exact value.
     number: Option<(f64, Decimal)>,
+    moment: Option<Moment>,
     is_null: bool,
 }
 
@@ -44,6 +46,10 @@ impl Comparison {
             operator,
             text: Needle::new(value.text.as_bytes(), case),
             number: bare.and_then(|text| text.parse().ok().zip(decimal(text))),
+            moment: match operator {
+                Operator::Equal(Case::Match) | Operator::Contains => None,
+                _ => Moment::parse(value.text.as_bytes()),
+            },
             is_null: bare.is_some_and(|text| text.eq_ignore_ascii_case("null")),
         }
     }
@@ -51,17 +57,22 @@ impl Comparison {
     pub fn holds_for(&self, leaf: Leaf<'_>) -> bool {
         let is_equality = matches!(self.operator, Operator::Equal(_));
         let (bytes, is_text) = match &leaf {
-            Leaf::Null => return self.is_null && is_equality,
+            Leaf::Missing | Leaf::Null => return self.is_null && is_equality,
             Leaf::Text(text) => (&**text, true),
             Leaf::Token(token) => (*token, false),
         };
+        let order_in_time = self
+            .moment
+            .and_then(|moment| Moment::parse(bytes)?.compare(moment));
         // Protobuf's JSON has integers of 64 bits as strings, so a string is ordered as a number, too.
         let order = || match self.number {
+            _ if order_in_time.is_some() => order_in_time,
             Some(_) => self.order_of_number(bytes),
             None => is_text.then(|| self.order_of_text(bytes)),
         };
         match self.operator {
             Operator::Equal(_) if self.is_null => false,
+            Operator::Equal(_) if order_in_time.is_some() => order().is_some_and(Ordering::is_eq),
             Operator::Equal(_) if self.number.is_some() && !is_text => order().is_some_and(Ordering::is_eq),
             Operator::Equal(_) => self.text.equals(bytes),
             Operator::Contains => self.text.is_in(bytes),
@@ -75,7 +86,7 @@ impl Comparison {
     /// False if no value among these bytes can pass. It parses nothing.
     pub fn may_hold_in(&self, bytes: &[u8]) -> bool {
         let needs_text = match self.operator {
-            Operator::Equal(_) => self.number.is_none() && !self.is_null,
+            Operator::Equal(_) => self.number.is_none() && self.moment.is_none() && !self.is_null,
             operator => operator == Operator::Contains,
         };
         let is_plain = |byte: &u8| matches!(byte, b' '..=b'~') && !b"\"\\/".contains(byte);

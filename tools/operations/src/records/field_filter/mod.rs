@@ -2,8 +2,11 @@
 
 mod comparison;
 mod condition;
+mod moment;
 mod parser;
+mod path;
 #[cfg(test)]
 mod tests;
 
-pub use parser::FieldFilter;
+pub use parser::{FieldFilter, parse_paths};
+pub use path::FieldPath;

@@ -14,6 +14,7 @@ use engine::batch::Record;
 
 use super::comparison::{Comparison, Operator, Word};
 use super::condition::{Condition, Sense};
+use super::path::FieldPath;
 use crate::records::json_path::{DEPTH_MAX, string_length};
 use crate::records::needle::Case;
 use crate::schema::DecodedRecord;
@@ -41,6 +42,10 @@ const SIGNS: &str = "=!~<>";
 pub struct FieldFilter(Vec<Vec<Condition>>);
 
 impl FieldFilter {
+    pub(in crate::records) fn paths(&self) -> impl Iterator<Item = &FieldPath> {
+        self.0.iter().flatten().map(|condition| &condition.path)
+    }
+
     pub(in crate::records) fn takes(&self, record: &Record<'_>, decoded: &DecodedRecord) -> bool {
         let holds = |condition: &Condition| condition.holds_for(record, decoded);
         self.0.iter().any(|all| all.iter().all(holds))
@@ -74,6 +79,22 @@ impl FromStr for FieldFilter {
     }
 }
 
+/// Reads paths with commas or white space between them.
+pub fn parse_paths(text: &str, count_max: usize) -> Result<Vec<FieldPath>, String> {
+    let mut parser = Parser { rest: text.trim() };
+    let mut paths = Vec::new();
+    while !parser.rest.is_empty() {
+        if paths.len() == count_max {
+            return Err(format!("more than {count_max} fields"));
+        }
+        let wrong = format!("expected a field like customer.city, found {}", parser.rest);
+        paths.push(FieldPath::new(parser.path().map_err(|_| wrong)?));
+        parser.take(",");
+        parser.rest = parser.rest.trim_start();
+    }
+    Ok(paths)
+}
+
 struct Parser<'a> {
     rest: &'a str,
 }
@@ -104,7 +125,11 @@ impl Parser<'_> {
                 value.text
             ));
         }
-        Ok(Condition::new(path, Comparison::new(operator, &value), sense))
+        Ok(Condition::new(
+            FieldPath::new(path),
+            Comparison::new(operator, &value),
+            sense,
+        ))
     }
 
     fn path(&mut self) -> Result<Vec<Word>, String> {

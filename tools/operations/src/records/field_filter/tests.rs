@@ -57,11 +57,39 @@ fn conditions_that_hold() {
 #[test]
 fn conditions_that_fail() {
     let filters = r#"status=pai; status=new; status==paid; status!=PAID; name~ada; amount>120.5; amount>abc; status>1; zip=1234
-        id=9007199254740992; coupon!=null; coupon="null"; coupon<1; absent>0; absent!=null; x=1; a.b=1; items[0].sku=b; items.sku!=b
+        id=9007199254740992; coupon!=null; coupon="null"; coupon<1; absent>0; absent!=null; x=1; a=1; items[0].sku=b; items.sku!=b
         key.shop=8; "key".shop=7; header.try>3; status=paid amount>200; status=open || amount>1 gift=true; value=null"#;
     for filter in filters.split([';', '\n']) {
         assert!(!takes(filter, ORDER), "{filter}");
     }
+}
+
+/// Breaks in production: a filter finds nothing in the records of Kafka Connect, or in logs with flat names.
+#[test]
+fn fields_are_found_in_envelopes_and_under_flat_names() {
+    let row = r#"{"schema":{"type":"struct"},"payload":{"status":"paid"}}"#;
+    assert!(takes("status=paid payload.status=paid", row) && !takes("status!=paid", row));
+    let log = r#"{"log":{"file.name":"a"},"log.level":"error"}"#;
+    assert!(takes("log.level=error log.file.name=a", log) && !takes("log.level!=error", log));
+}
+
+/// Breaks in production: a range of times selects other records than it names.
+#[test]
+fn times_are_compared_as_times() {
+    let filters = "at>2026-01-31T12:00:00Z; at>2026-01-31T13:00+01:00; at<'2026-01-31 12:01'; at=2026-01-31T12:00:00.500Z
+        at<2026-01-31T12:00:00.500001Z";
+    for at in [
+        r#""2026-01-31T12:00:00.5Z""#,
+        "1769860800500",
+        "1769860800500000",
+        "1769860800.5",
+    ] {
+        for filter in filters.split([';', '\n']) {
+            assert!(takes(filter, &format!(r#"{{"at":{at}}}"#)), "{filter} {at}");
+        }
+    }
+    assert!(takes("created=1769860800000 created<1769860801", ORDER));
+    assert!(!takes("n=1769860800", r#"{"n":1769860800000}"#));
 }
 
 #[test]
