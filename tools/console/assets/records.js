@@ -162,8 +162,8 @@ async function textToCopy(button) {
 // -- the page --
 
 // A wrong filter is refused inside the form, which keeps what the user has typed.
-async function refusalOf(filter) {
-  const response = await fetch(`records-filter?${new URLSearchParams({ filter })}`, { headers: { Accept: "application/json" } });
+async function refusalOf(query) {
+  const response = await fetch(`records-filter?${query}`, { headers: { Accept: "application/json" } });
   return response.status === 400 ? (await response.json()).error.message : null;
 }
 
@@ -189,9 +189,9 @@ document.addEventListener("submit", async (event) => {
   event.preventDefault();
   const query = new URLSearchParams([...new FormData(event.target)].filter(([, value]) => value !== ""));
   if (!query.has("text")) query.delete("ignore-case");
-  const refusal = query.has("filter") && (await refusalOf(query.get("filter")).catch(() => null));
+  const refusal = ["filter", "columns", "until"].some((name) => query.has(name)) && (await refusalOf(query).catch(() => null));
   if (refusal) return Object.assign(event.target.querySelector("[role=alert]"), { textContent: refusal, hidden: false });
-  if (document.getElementById("records-tail") && !query.has("from")) query.set("live", "1");
+  if (document.getElementById("records-tail") && !query.has("from") && !query.has("until")) query.set("live", "1");
   location.assign(`records?${query}`);
 });
 

@@ -26,6 +26,7 @@ pub async fn lines(visit: &Visit) -> Outcome {
     let query = Query::of(visit)?;
     let decodes = decodes(visit)?;
     let mut extent = Extent::of(&visit.cluster, &query).await?;
+    extent.apply_end(&visit.cluster, &query).await?;
     let ranges = match visit.query.get("ranges") {
         Some(text) => {
             let ranges: Ranges = text

@@ -29,7 +29,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     let query = Query::of_page(visit).await?;
     let listing = Listing::of(visit, &query).await?;
     let is_paged = visit.query.has("before") || visit.query.has("after");
-    let is_live = visit.query.has("live") && query.from.is_none() && !is_paged;
+    let is_live = visit.query.has("live") && query.from.is_none() && query.until.is_none() && !is_paged;
     let subjects = match &query.schemas {
         Some(schemas) => schemas.subjects(&query.topic).await,
         None => Subjects::default(),
@@ -41,7 +41,7 @@ pub async fn show(visit: &Visit) -> Outcome {
             @if is_live { (tail_status(&query, &listing)) } @else { (progress(&query, &listing)) (offers(&query, &listing, is_decoded)) }
         }
         div #records-warnings .stack { (warnings(&query, &listing)) }
-        div.records { (markup::headings()) div #records { (markup::rows(&query, &listing.found.rows)) } }
+        div.records { (markup::headings(&query)) div #records { (markup::rows(&query, &listing.found.rows)) } }
         div #records-none { (nothing(&query, &listing, is_live)) }
         @if !is_live { (pager(&query, &listing, is_paged)) }
     };
@@ -69,6 +69,11 @@ fn command(query: &Query, listing: &Listing, is_paged: bool) -> CommandLine {
         _ if query.is_search() => query.command_for_all(),
         _ if is_paged && !listing.found.rows.is_empty() => query.command().option("ranges", listing.ranges()),
         Some(_) => query.command_for_all().option("count", query.count),
+        // `--from -N` counts from the end of the log, not from `--until`.
+        None if query.until.is_some() => match listing.found.rows.is_empty() {
+            true => query.command_for_all(),
+            false => query.command().option("ranges", listing.ranges()),
+        },
         None => query
             .command_for_all()
             .option("from", format!("-{}", query.count)),
@@ -137,7 +142,7 @@ fn offers(query: &Query, listing: &Listing, is_decoded: bool) -> Markup {
                 }
                 (offer(download, if query.is_search() { "Download all matches" } else { "Download all" }))
             }
-            a.button.scripted href=(query.link("records").without("from").with("live", 1)) { "Follow" }
+            a.button.scripted href=(query.link("records").without("from").without("until").with("live", 1)) { "Follow" }
         }
     }
 }
@@ -189,7 +194,8 @@ pub fn sentence(message: &str) -> String {
 
 fn nothing(query: &Query, listing: &Listing, is_live: bool) -> Markup {
     let first_record = CommandLine::new("produce").operand(&query.topic);
-    let is_whole = listing.extent.unavailable().next().is_none() && query.partition.is_none();
+    let is_whole =
+        listing.extent.unavailable().next().is_none() && query.partition.is_none() && query.until.is_none();
     let is_empty = listing.extent.logs.values().all(|log| log.start == log.end);
     html! {
         @if listing.row_count() > 0 {

@@ -27,6 +27,7 @@ pub struct Listing {
 impl Listing {
     pub async fn of(visit: &Visit, query: &Query) -> Result<Listing, Failure> {
         let mut extent = Extent::at_a_glance(&visit.cluster, query).await?;
+        extent.apply_end(&visit.cluster, query).await?;
         let (direction, cursor) = match (visit.query.get("before"), visit.query.get("after")) {
             (Some(cursor), _) => (Direction::Backward, Some(cursor)),
             (None, None) if query.from.is_none() => (Direction::Backward, None),

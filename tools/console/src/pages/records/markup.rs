@@ -22,11 +22,17 @@ pub enum Setting {
 }
 
 /// The headings of the rows' columns.
-pub fn headings() -> Markup {
+pub fn headings(query: &Query) -> Markup {
     html! {
         div.record-line.record-headings aria-hidden="true" {
             span.time { "Time (" (html::zone()) ")" } span.partition { "Partition" } span.offset { "Offset" }
-            span.key { "Key" } span.value { "Value" } span.size { "Size" }
+            span.key { "Key" }
+            @if query.columns.is_empty() {
+                span.value { "Value" }
+            } @else {
+                span.value.cells { @for path in &query.columns { span { (decode::line(&path.name())) } } }
+            }
+            span.size { "Size" }
         }
     }
 }
@@ -40,6 +46,8 @@ fn row(query: &Query, row: &Row) -> Markup {
         Some(excerpt) if excerpt.has_content() => decode(excerpt, decoder).line(),
         _ => absent(excerpt.as_ref()),
     };
+    // A record with none of the fields, such as a tombstone, shows its value.
+    let has_cells = row.cells.iter().any(Option::is_some);
     html! {
         details.record.aborted[row.fate == Fate::Aborted] {
             summary.record-line {
@@ -47,9 +55,17 @@ fn row(query: &Query, row: &Row) -> Markup {
                 span.partition { (row.partition) }
                 span.offset { (row.offset) }
                 span.key { (line(&row.key, query.key_as)) }
-                span.value {
-                    (fate(row.fate))
+                span.value.cells[has_cells] {
+                    @if !has_cells { (fate(row.fate)) }
                     @match &row.hit {
+                        _ if has_cells => {
+                            @for (at, cell) in row.cells.iter().enumerate() {
+                                span {
+                                    @if at == 0 { (fate(row.fate)) }
+                                    @if cell.is_some() { (line(cell, None)) } @else { (html::none()) }
+                                }
+                            }
+                        }
                         Some(hit) => {
                             @if !hit.is_at_start { "…" }
                             (decode::line(&hit.before)) mark { (decode::line(&hit.text)) } (decode::line(&hit.after))

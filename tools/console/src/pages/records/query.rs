@@ -5,7 +5,7 @@ use std::rc::Rc;
 use client::Isolation;
 use engine::batch::Record;
 use operations::CommandLine;
-use operations::records::{Case, FieldFilter, Matcher, OffsetTarget, TextSearch};
+use operations::records::{Case, FieldFilter, FieldPath, Matcher, OffsetTarget, TextSearch, parse_paths};
 use operations::schema::DecodedRecord;
 
 use super::decode::Decoder;
@@ -19,9 +19,11 @@ use crate::visit::Visit;
 
 pub const COUNT_DEFAULT: usize = 50;
 pub const COUNT_MAX: usize = 500;
+/// More columns would be too narrow to read.
+const COLUMNS_MAX: usize = 8;
 
 /// The fields that all links of a view keep.
-const KEPT: [&str; 11] = [
+const KEPT: [&str; 13] = [
     "topic",
     "partition",
     "key",
@@ -29,6 +31,8 @@ const KEPT: [&str; 11] = [
     "ignore-case",
     "filter",
     "from",
+    "until",
+    "columns",
     "committed",
     "count",
     "key-as",
@@ -43,6 +47,10 @@ pub struct Query {
     pub matcher: Matcher,
     /// `None`: the newest records come first.
     pub from: Option<OffsetTarget>,
+    /// The record at this position is left out.
+    pub until: Option<OffsetTarget>,
+    /// Fields that the list shows in place of the value.
+    pub columns: Vec<FieldPath>,
     pub isolation: Isolation,
     /// Records on one page.
     pub count: usize,
@@ -88,6 +96,8 @@ impl Query {
                 Vec::from_iter(filter(fields)?),
             ),
             from,
+            until: fields.get("until").map(parse_end).transpose()?,
+            columns: columns(fields)?,
             isolation: match fields.has("committed") {
                 true => Isolation::ReadCommitted,
                 false => Isolation::ReadUncommitted,
@@ -170,13 +180,19 @@ impl Query {
     pub fn command_for_all(&self) -> CommandLine {
         let from = self.from.map(|_| self.typed("from").trim());
         let command = self.command().options("partition", self.partition);
-        command.options("from", from).flag("to-end")
+        let until = self.fields.get("until").map(str::trim);
+        command
+            .options("from", from)
+            .options("until", until)
+            .flag("to-end")
     }
 }
 
-/// Lets the script refuse a wrong filter before it leaves the page.
+/// Lets the script refuse a wrong filter, wrong columns or a wrong end before it leaves the page.
 pub async fn check_filter(visit: &Visit) -> Outcome {
     filter(&visit.query)?;
+    columns(&visit.query)?;
+    visit.query.get("until").map(parse_end).transpose()?;
     let command = CommandLine::new("consume").flag("help");
     Ok(Page::new(
         "The filter is valid",
@@ -198,4 +214,18 @@ fn filter(fields: &Fields) -> Result<Option<FieldFilter>, Failure> {
     parsed
         .map(Some)
         .map_err(|why| Failure::usage(format!("invalid filter: {why}")))
+}
+
+fn columns(fields: &Fields) -> Result<Vec<FieldPath>, Failure> {
+    parse_paths(fields.get("columns").unwrap_or_default(), COLUMNS_MAX)
+        .map_err(|why| Failure::usage(format!("invalid columns: {why}")))
+}
+
+fn parse_end(text: &str) -> Result<OffsetTarget, Failure> {
+    match operations::records::parse_offset_target(text.trim()) {
+        Ok(OffsetTarget::Last(_)) | Err(_) => Err(Failure::usage(format!(
+            "invalid end \"{text}\": expected an offset, an age like -1h, or a time like 2026-01-31 12:00"
+        ))),
+        Ok(end) => Ok(end),
+    }
 }

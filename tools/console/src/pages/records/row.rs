@@ -7,12 +7,16 @@ use operations::schema::{Decoded, DecodedRecord};
 use serde_json::{Value, json};
 use types::{LeaderEpoch, Offset};
 
+use super::query::Query;
+
 /// The values of all rows of a list together. With its markup, JSON takes ten times as much.
 const LIST_BYTES: usize = 200 << 10;
 /// The records of one answer in JSON together.
 const JSON_BYTES: usize = 4 << 20;
 /// Bytes before and after the searched text in a row's line.
 const CONTEXT_BYTES: (usize, usize) = (48, 200);
+/// More than a column shows.
+const CELL_BYTES: usize = 240;
 /// The reason why a record cannot be decoded may quote its schema.
 const REASON_CHARACTERS_MAX: usize = 300;
 
@@ -27,6 +31,8 @@ pub struct Row {
     pub header_count: usize,
     /// Total size of key, value and headers.
     pub size_bytes: usize,
+    /// The values of the query's columns. `None`: the record lacks the field.
+    pub cells: Vec<Option<Excerpt>>,
     pub hit: Option<Hit>,
     pub fate: Fate,
     pub batch: BatchFacts,
@@ -114,7 +120,7 @@ impl Row {
         origin: Origin<'_>,
         record: &Record<'_>,
         decoded: &DecodedRecord,
-        matcher: &Matcher,
+        query: &Query,
         detail: Detail,
     ) -> Row {
         let length = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
@@ -127,6 +133,11 @@ impl Row {
         let headers = record.headers.iter().take(detail.headers);
         // An empty header takes no bytes in the record, and some in JSON.
         let weight = size_bytes + 24 * record.headers.len();
+        // One more byte tells the excerpt that it is cut.
+        let cells = query
+            .columns
+            .iter()
+            .map(|path| path.values(record, decoded, CELL_BYTES + 1));
         Row {
             partition: origin.partition,
             offset: record.offset.0,
@@ -144,7 +155,8 @@ impl Row {
             size_bytes,
             hit: decoded.texts()[1]
                 .or(record.value)
-                .and_then(|value| Hit::find(value, matcher)),
+                .and_then(|value| Hit::find(value, &query.matcher)),
+            cells: cells.map(|cell| Some(Excerpt::of(&cell?, CELL_BYTES))).collect(),
             fate: origin.fate,
             batch: BatchFacts {
                 base_offset: origin.batch.base_offset(),

@@ -15,7 +15,7 @@ const EXAMPLES: [(&str, &str); 11] = [
     ("status=paid", "equal, in any case; == is exact"),
     ("status!=paid", "not equal, or missing"),
     ("amount>=100", "also <, <= and >"),
-    ("created>2026-01-31", "texts are ordered, too"),
+    ("created>2026-01-31", "times and texts are ordered, too"),
     ("name~\"ada l\"", "contains; !~ does not"),
     ("customer.city=Oslo", "a nested field"),
     ("items.sku=a7", "any element; items[0].sku is the first"),
@@ -71,6 +71,8 @@ pub fn form(query: &Query, topic: &Topic) -> Markup {
                 (form::field("Key", form::text("key", query.typed("key"), "the whole key"), ""))
                 (form::field("Partition", partitions(topic, query.partition, "all"), ""))
                 (form::field("From", from, ""))
+                (form::field("Until", form::text("until", query.typed("until"), "offset, time or -5m"), ""))
+                (form::field("Columns", form::text("columns", query.typed("columns"), "status, customer.city"), ""))
                 button.primary { "Find" }
             }
             datalist #records-places { @for place in ["earliest", "-15m", "-1h", "-1d"] { option value=(place) {} } }

@@ -143,6 +143,19 @@ impl Extent {
         Ok(self.logs.iter().map(inside).lean_collect())
     }
 
+    /// Hides the offsets from the query's end on.
+    pub async fn apply_end(&mut self, cluster: &Cluster, query: &Query) -> Result<(), AskError> {
+        let Some(until) = query.until else {
+            return Ok(());
+        };
+        for (partition, end) in self.locate(cluster, until).await? {
+            self.logs
+                .entry(partition)
+                .and_modify(|log| (log.stable, log.end) = (log.stable.min(end), end));
+        }
+        Ok(())
+    }
+
     /// The offsets that lie in this direction from the positions.
     pub fn beyond(&self, positions: &Positions, direction: Direction) -> Ranges {
         let range = |(partition, log): (&i32, &Log)| {

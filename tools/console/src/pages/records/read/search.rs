@@ -197,7 +197,7 @@ impl Search<'_> {
             let row = || {
                 let decoded = schemas.map_or_else(DecodedRecord::default, |schemas| schemas.decode(&record));
                 cost = sieve::cost(&decoded);
-                Row::new(origin, &record, &decoded, &self.query.matcher, self.detail)
+                Row::new(origin, &record, &decoded, self.query, self.detail)
             };
             work.findings
                 .offer(origin.partition, record.offset.0, record.timestamp.0, row);
