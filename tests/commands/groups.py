@@ -169,6 +169,12 @@ def offsets(t, groups):
         file.write_text("orders,0,1\norders,one,1\n")
         assert "line 2: the partition must be a number" in groups.refused("reset-offsets", "bulk", "--from-file", str(file))
 
+    with t.case("a reset warns of an offset that is out of range, and of a new group"):
+        file.write_text("Topic;Partition;Offset\norders;0;4711\n")
+        for group in ["bulk", "blk"]:
+            said = command([RINGLOG, "group", "reset-offsets", group, "--from-file", str(file), "--dry-run", *groups.target])[2]
+            assert "4711 is beyond the end of orders-0" in said and ("new group" in said) == (group == "blk"), said
+
     with t.case("group delete --all keeps groups with members"), groups.member("busy", "one"):
         groups.await_stable("busy", 1)
         assert {"bulk", "copy, 2"} <= set(groups.json("delete", "--all")["deleted"])

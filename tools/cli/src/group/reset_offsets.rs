@@ -65,6 +65,7 @@ impl ResetOffsets {
             target.print(answer, |plans| request.table(plans).to_string());
             return Ok(());
         }
+        answer.warnings.iter().for_each(|warning| output::warn(warning));
         let lines = answer.value.iter().map(|plan| {
             let group = request.selection.single().is_none().then_some(&*plan.group);
             offsets_file::write(group, &plan.after)

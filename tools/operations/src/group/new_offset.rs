@@ -23,7 +23,12 @@ pub struct PartitionOffsets {
 impl PartitionOffsets {
     /// The new offset, always within the partition. `None`: a shift without a committed offset.
     pub fn target(self, to: To) -> Option<i64> {
-        let wanted = match to {
+        Some(self.wanted(to)?.min(self.end).max(self.first))
+    }
+
+    /// The offset that was asked for, which may lie outside of the partition.
+    pub fn wanted(self, to: To) -> Option<i64> {
+        Some(match to {
             To::Earliest => self.first,
             To::Latest => self.end,
             To::Offset(offset) => offset,
@@ -31,8 +36,7 @@ impl PartitionOffsets {
             To::Time(_) => self.at_time.filter(|offset| *offset >= 0).unwrap_or(self.end),
             To::Shift(records) => self.before?.saturating_add(records),
             To::Current => self.before.unwrap_or(self.end),
-        };
-        Some(wanted.min(self.end).max(self.first))
+        })
     }
 }
 

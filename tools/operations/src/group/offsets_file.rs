@@ -1,9 +1,12 @@
 //! Offsets of groups as CSV, in the format of Kafka's `kafka-consumer-groups.sh --export` and `--from-file`: a line
 //! for each partition, `TOPIC,PARTITION,OFFSET`, or `GROUP,TOPIC,PARTITION,OFFSET` for several groups.
+//! Spreadsheets and people also write semicolons, tabs, spaces around fields, and a header row.
 
 use std::collections::BTreeMap;
 
 use client::Offsets;
+
+const SEPARATORS: [char; 3] = [',', ';', '\t'];
 
 /// The offsets in a file, by group. The group is `None` in lines that do not name one.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -16,15 +19,46 @@ impl OffsetsFile {
     }
 
     pub fn parse(text: &str) -> Result<OffsetsFile, String> {
+        // A group's name may contain any separator, so each is tried. The most frequent one explains a failure.
+        let mut readings = SEPARATORS
+            .into_iter()
+            .map(|separator| OffsetsFile::parse_with(text, separator));
+        readings.find(Result::is_ok).unwrap_or_else(|| {
+            let likely = SEPARATORS
+                .into_iter()
+                .max_by_key(|separator| text.matches(*separator).count());
+            OffsetsFile::parse_with(text, likely.unwrap_or(','))
+        })
+    }
+
+    fn parse_with(text: &str, separator: char) -> Result<OffsetsFile, String> {
         let mut file = OffsetsFile::default();
-        for (at, line) in text
-            .lines()
-            .enumerate()
-            .filter(|(_, line)| !line.trim().is_empty())
-        {
+        let mut header = None;
+        let lines = text.lines().flat_map(|line| line.split('\r'));
+        for (at, line) in lines.enumerate() {
             let wrong = |what: &str| format!("line {}: {what}", at + 1);
-            let fields = split(line).ok_or_else(|| wrong("a quotation mark is missing"))?;
-            let fields: Vec<&str> = fields.iter().map(String::as_str).collect();
+            let fields = split(line, separator).ok_or_else(|| wrong("a quotation mark is missing"))?;
+            let mut fields: Vec<&str> = fields.iter().map(String::as_str).collect();
+            while fields.last() == Some(&"") {
+                fields.pop();
+            }
+            // Excel reads the separator from a line like `sep=;`.
+            if fields.is_empty() || fields == ["sep="] {
+                continue;
+            }
+            if let Some(columns) = header_columns(&fields) {
+                header = Some((columns, fields.len()));
+                continue;
+            }
+            if let Some((columns, count)) = &header {
+                if fields.len() > *count {
+                    return Err(wrong("more fields than the header has"));
+                }
+                fields = columns
+                    .iter()
+                    .map(|at| fields.get(*at).copied().unwrap_or_default())
+                    .collect();
+            }
             let (group, [topic, partition, offset]) = match fields[..] {
                 [topic, partition, offset] => (None, [topic, partition, offset]),
                 [group, topic, partition, offset] => (Some(group.to_owned()), [topic, partition, offset]),
@@ -79,21 +113,54 @@ fn quoted(field: &str) -> String {
     }
 }
 
-/// The fields of a line. `None` if a quoted field does not end.
-fn split(line: &str) -> Option<Vec<String>> {
-    let mut fields = vec![String::new()];
-    let mut is_quoted = false;
+/// If the line is a header: the positions of the group, if it has one, and of the topic, the partition and the offset.
+fn header_columns(fields: &[&str]) -> Option<Vec<usize>> {
+    let names = Vec::from_iter(
+        fields
+            .iter()
+            .map(|field| field.to_lowercase().replace([' ', '-', '_', '.'], "")),
+    );
+    let find = |known: &[&str]| {
+        known
+            .iter()
+            .find_map(|known| names.iter().position(|name| name == known))
+    };
+    let others = [
+        find(&["topic", "topicname"])?,
+        find(&["partition", "partitionid"])?,
+        find(&["newoffset", "offset", "currentoffset"])?,
+    ];
+    // An ignored column of groups would give their offsets to another group.
+    let group = find(&["group", "groupid"]).or_else(|| names.iter().position(|name| name.contains("group")));
+    Some(group.into_iter().chain(others).collect())
+}
+
+/// The fields of a line, without the white space outside of quotes. `None` if a quoted field does not end.
+fn split(line: &str, separator: char) -> Option<Vec<String>> {
+    let mut fields = Vec::new();
     let mut characters = line.chars().peekable();
-    while let Some(character) = characters.next() {
-        let field = fields.last_mut()?;
-        match character {
-            '"' if is_quoted && characters.next_if_eq(&'"').is_some() => field.push('"'),
-            '"' if is_quoted || field.is_empty() => is_quoted = !is_quoted,
-            ',' if !is_quoted => fields.push(String::new()),
-            character => field.push(character),
+    while characters.peek().is_some() {
+        while characters
+            .next_if(|next| next.is_whitespace() && *next != separator)
+            .is_some()
+        {}
+        let mut field = String::new();
+        if characters.next_if_eq(&'"').is_some() {
+            loop {
+                let character = characters.next()?;
+                if character == '"' && characters.next_if_eq(&'"').is_none() {
+                    break;
+                }
+                field.push(character);
+            }
         }
+        let rest: String = characters
+            .by_ref()
+            .take_while(|next| *next != separator)
+            .collect();
+        fields.push(field + rest.trim_end());
     }
-    (!is_quoted).then_some(fields)
+    Some(fields)
 }
 
 #[cfg(test)]
@@ -139,12 +206,34 @@ mod tests {
         );
     }
 
+    /// Breaks in production: a file that went through a spreadsheet is rejected, or its columns are swapped.
+    #[test]
+    fn files_are_read_as_people_save_them() {
+        for text in [
+            "orders;2;70",
+            "orders\t2\t70\r\n",
+            "g, \"orders\" , 2, 70",
+            "sep=;\nTopic;Partition;Offset;\n;;;\norders;2;70;",
+            "topic,offset,partition,note\rorders,70,2",
+            "Group ID;TOPIC;PARTITION;CURRENT-OFFSET\na,b,c;orders;2;1\ng;orders;2;70",
+        ] {
+            let file = OffsetsFile::parse(text).unwrap();
+            assert_eq!(
+                file.offsets_of("g", true),
+                Some(&offsets("orders", 2, 70)),
+                "{text}"
+            );
+        }
+    }
+
     #[test]
     fn wrong_lines_are_named() {
         for (text, reason) in [
             ("", "no offsets"),
             ("orders,0", "line 1: expected TOPIC"),
             ("orders,0,5\norders,x,5", "line 2: the partition"),
+            ("orders;x;y\norders;0;1", "line 1: the partition"),
+            ("topic,partition,offset\norders,0,4,711", "line 2: more fields"),
             ("orders,0,-1", "line 1: the offset"),
             ("orders,0,1\norders,0,2", "line 2: orders-0 is listed twice"),
             ("\"orders,0,1", "line 1: a quotation mark"),

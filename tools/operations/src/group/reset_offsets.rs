@@ -32,8 +32,27 @@ pub struct Plan {
     pub group: String,
     kind: GroupType,
     obsolete: Obsolete,
+    is_new: bool,
+    /// Describes each offset that was asked for, and lies outside of its partition.
+    out_of_range: Vec<String>,
     pub before: Offsets,
     pub after: Offsets,
+}
+
+/// Further offsets that are out of range are only counted.
+const NAMED_OFFSETS_MAX: usize = 10;
+
+impl Plan {
+    fn warnings(&self) -> impl Iterator<Item = String> {
+        let group = &self.group;
+        let new = self
+            .is_new
+            .then(|| format!("group {group} was not found, so the reset creates a new group"));
+        let named = self.out_of_range.iter().take(NAMED_OFFSETS_MAX).cloned();
+        let more = self.out_of_range.len().saturating_sub(NAMED_OFFSETS_MAX);
+        let more = (more > 0).then(|| format!("group {group}: {more} more of the offsets are out of range"));
+        new.into_iter().chain(named).chain(more)
+    }
 }
 
 impl ResetOffsets {
@@ -61,7 +80,13 @@ impl ResetOffsets {
                 std::mem::take(&mut plan.obsolete).delete(cluster).await?;
             }
         }
-        Ok(Answer::new(self.table(&plans).to_json(), plans))
+        let mut warnings = Vec::from_iter(plans.iter().flat_map(Plan::warnings));
+        if plans.is_empty() && self.to.from_file.is_some() {
+            warnings.push(
+                "the file names no group, so nothing changes: name the group in place of --all".to_owned(),
+            );
+        }
+        Ok(Answer::new(self.table(&plans).to_json(), plans).warning(warnings))
     }
 
     pub fn table(&self, plans: &[Plan]) -> Table {
@@ -143,6 +168,7 @@ impl ResetOffsets {
         };
         let is_named = listed.is_some() || !self.topics.is_empty();
         let mut after = Offsets::new();
+        let mut out_of_range = Vec::new();
         for (topic, partitions) in partitions {
             let first = match list_offsets(cluster, &topic, &partitions, OffsetSpec::Earliest).await {
                 // offsets outlive their topic for a while
@@ -177,6 +203,14 @@ impl ResetOffsets {
                     let text = format!("group {group}: {topic}-{partition} has no committed offset to shift");
                     return Err(Error::Usage(text));
                 };
+                if let Some(wanted) = offsets.wanted(to).filter(|wanted| *wanted != target) {
+                    let side = if wanted > target {
+                        "beyond the end"
+                    } else {
+                        "before the start"
+                    };
+                    out_of_range.push(format!("group {group}: offset {wanted} is {side} of {topic}-{partition}, so the new offset is {target}"));
+                }
                 after.insert(key, target);
             }
         }
@@ -189,6 +223,8 @@ impl ResetOffsets {
             group,
             kind,
             obsolete,
+            is_new: found.is_none(),
+            out_of_range,
             before,
             after,
         })

@@ -119,7 +119,11 @@ pub async fn preview(visit: &Visit) -> Outcome {
     let command = dry_run(visit, group);
     let planned = async { visit.run(command.as_ref().map_err(Failure::clone)?).await }.await;
     let (result, json) = match planned {
-        Ok(answer) => (result(visit, group, &moves(&answer.value)).await?, answer.json),
+        Ok(answer) => {
+            let result = result(visit, group, &moves(&answer.value)).await?;
+            let warned = html! { @for text in &answer.warnings { (html::banner(Tone::Warn, html::name(text))) } (result) };
+            (warned, answer.json)
+        }
         Err(failure) if visit.wants_json => return Err(failure),
         // The form stays, so that the user can correct it.
         Err(failure) => (html::banner(Tone::Bad, html::name(&failure.message)), Value::Null),
