@@ -16,6 +16,7 @@ mod error;
 mod examples;
 mod manual;
 mod other_voters;
+mod overview;
 mod rebuild_quorum;
 mod serve;
 mod shared_flags;
@@ -100,7 +101,7 @@ fn main() -> ExitCode {
 }
 
 fn command_line() -> clap::Command {
-    examples::add(Cli::command())
+    overview::add(examples::add(Cli::command()))
 }
 
 fn parse(words: Vec<OsString>) -> Result<Cli, clap::Error> {

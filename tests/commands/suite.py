@@ -104,10 +104,10 @@ WITHOUT_BROKER = {"probe", "log dump", "log verify", "bench disk", "profile list
 def leaves(command_words=()):
     """Every command that `--help` lists."""
     said = command([RINGLOG, *command_words, "--help"])[1]
-    listed = re.search(r"^Commands:\n((?:  .*\n)+)", said, re.MULTILINE)
+    listed = re.findall(r"^(?:C|\w[\w ]* c)ommands:\n((?:  .*\n)+)", said, re.MULTILINE)
     if not listed:
         return {" ".join(command_words)}
-    names = re.findall(r"^  (\S+)", listed.group(1), re.MULTILINE)
+    names = re.findall(r"^  (\S+)", "".join(listed), re.MULTILINE)
     return set().union(*(leaves((*command_words, name)) for name in names if name != "help"))
 
 
