@@ -66,9 +66,18 @@ def browsing(t, page, cluster, tools):
         assert column(page, "value") == values(range(50))
         show(page, "records?topic=orders&from=-3")
         assert column(page, "value") == values([129, 128, 127])
-        for wrong in ["from=yesterday", "before=%3C", "count=x", "value-as=xml"]:
+        for wrong in ["from=yesterday", "before=%3C", "count=x", "until=-3", "columns=a%3D1", "value-as=xml"]:
             assert session.status(f"records?topic=orders&{wrong}") == 400, wrong
         assert session.status("records?topic=missing") == session.status("records?topic=orders&partition=3") == 404
+
+    with t.case("an end time limits the list, its command and its download"):
+        show(page, "records?topic=orders")
+        find(page, until=f"@{first + 60 * MINUTE}")
+        assert column(page, "value") == values(range(59, 9, -1)) and link(page, "Newer").count() == 0
+        assert sorted(run_shown(page, tools).decode().splitlines()) == values(range(10, 60))
+        find(page, from_=f"@{first + 55 * MINUTE}")
+        assert column(page, "value") == sorted(run_shown(page, tools).decode().splitlines()) == values(range(55, 60))
+        assert len(downloaded(page, link(page, "Download all")).splitlines()) == 5
 
 
 def searching(t, page, tools):
@@ -130,6 +139,12 @@ def producing(t, page, tools):
         change(page, "Produce", {"Value": ""})
         assert_done(page, f"written to partition {partition}")
         assert last(partition) == ("customer-1", None, [])
+
+    with t.case("a tombstone warns if another hash has placed the keys"):
+        tools.create("users", 3)
+        tools.ringlog("produce", "users", "--json", "--partitioner", "consistent", input=lines({"key": f"u{n}", "value": "v"} for n in range(20)))
+        sent = page.request.post("record-produce?topic=users&json=1", form={"key": "u1", "tombstone": "1"})
+        assert "consistent_random fits all" in sent.json()["warning"]
 
 
 def resending(t, page, tools):

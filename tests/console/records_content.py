@@ -81,6 +81,10 @@ def transactions(t, page, cluster, tools):
             show(page, "records?topic=payments&count=500")
             kinds = [(None, "committed"), ("aborted", "aborted"), ("open transaction", "open")]
             assert list(map(fates().count, kinds)) == [205, 204, 5]
+            assert link(page, "Send again").count() == 205
+            refused = page.request.post("record-resend?topic=payments&partition=0&offset=200&json=1", form={"to": "payments"})
+            assert refused.status == 400 and "aborted" in refused.text()
+            assert page.request.get("records-download?topic=payments").text().count('"transaction":"aborted"') == 204
             show(page, "records?topic=payments")
             go(page, page.get_by_label("Committed only"))
             assert fates() == [(None, "committed")] * 50

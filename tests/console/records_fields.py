@@ -59,6 +59,18 @@ def filters(t, page, tools):
         go(page, page.get_by_label("Ignore case"))
         assert page.url.endswith("&text=PAID") and column(page, "offset") == ["2"] and offsets(run_shown(page, tools, more="--json")) == [2]
 
+    with t.case("chosen fields are columns"):
+        for topic in FLAGS:
+            show(page, f"records?topic={topic}&key=k1")
+            find(page, columns="amount, customer.city_name header.shop")
+            expect(page.locator(".cells > span")).to_have_text(["amount", "customer.city_name", "header.shop", "250", "Oslo", "7"])
+        assert_fits(page)
+
+    with t.case("a filter warns of a field that no record has"):
+        for conditions, is_missing in [("city_name=Paris", True), ("city_name!=Oslo", True), ("status=lost", False)]:
+            warning = page.request.get("records", params={"topic": "sales-json", "filter": conditions, "json": 1}).json()["warning"]
+            assert ("has the field" in (warning or "")) == is_missing, conditions
+
     with t.case("downloads are decoded, or have the bytes that consume prints without --decode"):
         show(page, "records?topic=sales-avro&filter=id%3D1")
         assert json.loads(downloaded(page, link(page, "Download all matches")))["value"] == SALES[1]

@@ -5,7 +5,7 @@ import subprocess
 import time
 
 from suite import TIMEOUT_SECONDS, wait_until
-from tools import timed
+from tools import finished, timed
 
 MINUTE = 60_000
 
@@ -137,7 +137,25 @@ def transactions(t, tools):
         with t.case("the last N are records, not markers or aborted ones"):
             assert read("-o", "-7", "--isolation-level", "committed") == committed[-7:]
             assert read("-o", "-7") == everything[-7:]
-        producer.communicate(b"\n", TIMEOUT_SECONDS)
+
+        with t.case("records that are not committed are marked, and are not written again"):
+            marked = read("--json")
+            marks = {(found["value"].split("-")[0], found.get("transaction")) for found in map(json.loads, marked)}
+            assert marks == {("committed", None), ("aborted", "aborted"), ("open", "undecided")}
+            assert b"aborted transactions" in finished(tools.line("consume", "payments", "-e")).stderr
+            tools.create("replayed")
+            said = tools.refusal("produce", "replayed", "--json", input=b"\n".join(marked))
+            assert "are left out" in said and "line 410" in said, said
+            assert tools.ringlog("consume", "replayed", "-e").splitlines() == committed
+            assert json.loads(tools.ringlog("produce", "replayed", "--json", "--include-uncommitted", input=marked[-1])) == {"records": 1}
+        # More than one fetch lies between the open records and their marker.
+        tools.ringlog("produce", "payments", input=(b"x" * 100_000 + b"\n") * 30)
+        tools.ringlog("transaction", "abort", "payments-one")
+        producer.kill()
+
+    with t.case("a record is marked by an abort that lies beyond its fetch"):
+        wait_until(lambda: len(read("--isolation-level", "committed")) == 235, "the abort")
+        assert [json.loads(line).get("transaction") for line in read("--json")[409:]] == ["aborted"] * 5 + [None] * 30
 
 
 def run(t, tools):
