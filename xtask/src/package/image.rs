@@ -75,8 +75,10 @@ pub fn build(contents: &Contents, tree: &Tree, out: &Path) -> Done<PathBuf> {
         // containerd, Docker and Podman call the loaded image so.
         "io.containerd.image.name": name,
     });
-    let index =
-        json!({"schemaVersion": 2, "mediaType": media_type("index.v1+json"), "manifests": [manifest]});
+    // Podman drops the health check of an OCI image. If the index has several entries, `podman load` reads Docker's list instead.
+    let mut latest = manifest.clone();
+    latest["annotations"]["org.opencontainers.image.ref.name"] = json!("latest");
+    let index = json!({"schemaVersion": 2, "mediaType": media_type("index.v1+json"), "manifests": [manifest, latest]});
     layout.write("index.json", index.to_string(), PLAIN)?;
     layout.write(
         "oci-layout",
