@@ -32,9 +32,9 @@ def of_commands(path: tuple[str, ...] = ()) -> set[str]:
     found = {f"command {name}"}
     section = ""
     for line in command([RINGLOG, *path, "--help"])[1].splitlines():
-        if heading := re.fullmatch(r"([A-Z]\w+):", line):
+        if heading := re.fullmatch(r"([A-Z]\w+(?:[ a-z]* commands)?):", line):
             section = heading[1]
-        elif str(section).lower().endswith("commands") and (entry := re.match(r"  ([a-z][\w-]*)", line)) and entry[1] != "help":
+        elif section.lower().endswith("commands") and (entry := re.match(r"  ([a-z][\w-]*)", line)) and entry[1] != "help":
             found |= of_commands((*path, entry[1]))
         elif section == "Options" and (flag := re.match(r"\s+(?:(-\w), )?(--[\w-]+)", line)):
             found |= {f"flag {name} {spelling}" for spelling in flag.groups() if spelling}
