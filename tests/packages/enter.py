@@ -1,7 +1,7 @@
-"""Becomes a program, as a container runtime or systemd would start it: in another root, as another user, under a filter of system calls.
+"""Becomes a program, as a container runtime would start it: in another root, as another user, under a filter of system calls.
 
-usage: enter.py JSON   with root, user, group, folder, env, command and seccomp (a profile in Docker's format); optionally hostname and
-                       mounts, the arguments of `mount`. These two need namespaces of the caller's own.
+usage: enter.py JSON   with root, user, group, folder, env, command, seccomp (a profile in Docker's format), hostname and
+                       mounts, the arguments of `mount`. The last two need namespaces of the caller's own.
 
 A system call that the profile does not name kills the process. The profile would only refuse it, and nobody would notice the gap.
 """
@@ -39,10 +39,9 @@ def compiled(library, profile):
 def main(wanted):
     library = ctypes.CDLL("libseccomp.so.2")
     context = compiled(library, wanted["seccomp"])
-    for arguments in wanted.get("mounts", []):
+    for arguments in wanted["mounts"]:
         subprocess.run(["mount", *arguments], check=True)
-    if "hostname" in wanted:
-        socket.sethostname(wanted["hostname"])
+    socket.sethostname(wanted["hostname"])
     # the harness finds the processes of a run by this variable
     env = {name: value for name, value in os.environ.items() if name == "RINGLOG_TEST_EVIDENCE"} | wanted["env"]
     os.chroot(wanted["root"])

@@ -9,19 +9,17 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from broker import RINGLOG
-from suite import ROOT, TARGET, Skip, command
+from package import package
+from suite import TARGET, Skip, command
 
 sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
 import bitnami
 import chart
-import compose_file
 import deb
 import kafka_examples
 import testcontainers_modules
 from api_server import ApiServer
 from containers import Image
-
-XTASK = os.environ.get("RINGLOG_TEST_XTASK", RINGLOG.with_name("xtask"))
 
 
 def run(t):
@@ -66,14 +64,8 @@ def run(t):
         kafka_examples.run(t, image)
         bitnami.run(t, image)
         testcontainers_modules.run(t, image)
-        compose_file.run(t, image, home)
         chart.run(t, image, server)
 
         with t.case("lintian has no error and no warning"):
             code, found, said = lintian.result()
             assert (code, found) == (0, ""), found + said
-
-
-def package(out, *wrapper):
-    """As `cargo xtask package`, which would wait for the lock of a build that runs beside the suites."""
-    command([*wrapper, "env", f"CARGO_MANIFEST_DIR={ROOT / 'xtask'}", XTASK, "package", "--binary", RINGLOG, "--out", out], timeout=900)

@@ -1,4 +1,4 @@
-"""Replays on the image what the Kafka modules of Testcontainers do: Java 2.0.2, Go 0.40.0, Python 4.15.0 and Node 12.2.0.
+"""Replays on the image what the Kafka modules of Testcontainers do: Go 0.40.0 and Node 12.2.0. The suite `runtimes` runs Java's and Python's.
 
 Each module starts a shell that waits for a script, copies that script in once it knows the published port, and waits for the broker.
 """
@@ -8,13 +8,13 @@ import shlex
 
 from certificates import PASSWORD, Certificates
 from containers import LONG_TIMEOUTS, Containers
-from kcat_client import is_rejected, login, round_trip
+from kcat_client import login, round_trip
 from suite import command
 
 CLUSTER_ID = "4L6g3nShT-eMCtK--X86sw"
 CONFLUENT = "/etc/confluent/docker"
 SCRIPT = "/tmp/testcontainers_start.sh"
-RUNNING, STARTED = "Transitioning from RECOVERY to RUNNING", r"\[KafkaServer id=\d+\] started"
+RUNNING = "Transitioning from RECOVERY to RUNNING"
 
 COMMON = {
     "KAFKA_LISTENERS": "PLAINTEXT://0.0.0.0:9093,BROKER://0.0.0.0:9092",
@@ -43,12 +43,8 @@ def with_kraft(variables):
     }
 
 
-KRAFT = with_kraft(COMMON) | {"CLUSTER_ID": CLUSTER_ID}
 SKIP_CHECKS = f"echo '' > {CONFLUENT}/ensure"
-
-
-def start_zookeeper(file="zookeeper.properties"):
-    return [f"echo clientPort=2181 > {file}", f"zookeeper-server-start {file} &"]
+START_ZOOKEEPER = ["echo clientPort=2181 > zookeeper.properties", "zookeeper-server-start zookeeper.properties &"]
 
 
 def format_storage(cluster_id=CLUSTER_ID, more=""):
@@ -57,7 +53,7 @@ def format_storage(cluster_id=CLUSTER_ID, more=""):
 
 
 def run(t, image):
-    for module in [java, java_confluent, java_deprecated, go, python, python_kraft, node, node_kraft]:
+    for module in [go, node, node_kraft]:
         with t.case(f"Testcontainers for {module.__doc__}"), Containers(image(), ["kafka"]) as [one]:
             # The files of a container are hard links to the image's, and the scripts write to some of them.
             command(["cp", "-a", "--remove-destination", f"{one.image.files}{CONFLUENT}", one.root / "etc/confluent"])
@@ -65,14 +61,14 @@ def run(t, image):
             assert not re.search("not found|denied|No such file", one.said()), one.said()
 
 
-def start(one, variables, lines, *, script=SCRIPT, shell="", replaces_entry_point=False, broker_host="kafka", more_listeners=""):
+def start(one, variables, lines, *, script=SCRIPT, shell="", more_listeners=""):
     """`shell` runs the script; without it, the script's first line decides. Returns the address for clients."""
     one.env = variables
     waiting = ["-c", f"echo waiting; while [ ! -f {script} ]; do sleep 0.1; done; {shell} {script}"]
-    one.start(*waiting, entry_point=["sh"] if replaces_entry_point else [*one.image.process["args"], "sh"])
+    one.start(*waiting, entry_point=["sh"])
     await_log(one, "waiting")
     address = f"{one.address}:9093"
-    advertise = f"export KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://{address},BROKER://{broker_host}:9092{more_listeners}"
+    advertise = f"export KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://{address},BROKER://kafka:9092{more_listeners}"
     one.write("/partial", "\n".join(["#!/bin/bash", advertise, *lines]))
     (one.root / "partial").chmod(0o644 if shell else 0o777)
     (one.root / "partial").rename(one.root / script.lstrip("/"))
@@ -83,64 +79,13 @@ def await_log(one, pattern):
     one.wait_for(lambda: re.search(pattern, one.said()), pattern)
 
 
-def java(one):
-    """Java: KafkaContainer, with a quiet log"""
-    address = start(one, KRAFT | {"RUST_LOG": "error"}, ["/etc/kafka/docker/run"])
-    await_log(one, RUNNING)
-    round_trip(address)
-
-
-def java_confluent(one):
-    """Java: ConfluentKafkaContainer, with PLAIN on a listener that has a hyphen in its name"""
-    module = 'org.apache.kafka.common.security.plain.PlainLoginModule required user_shop="horse";'
-    variables = KRAFT | {
-        "KAFKA_LISTENERS": KRAFT["KAFKA_LISTENERS"] + ",TC-0://kafka:9095",
-        "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": KRAFT["KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"] + ",TC-0:SASL_PLAINTEXT",
-        "KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN",
-        "KAFKA_LISTENER_NAME_TC-0_PLAIN_SASL_JAAS_CONFIG": module,
-    }
-    secured = f"{one.address}:9095"
-    start(one, variables, [f"{CONFLUENT}/run"], more_listeners=f",TC-0://{secured}")
-    await_log(one, RUNNING)
-    round_trip(secured, *login("PLAIN", "shop", "horse"))
-    assert is_rejected(secured)
-
-
-def java_deprecated(one):
-    """Java: the deprecated KafkaContainer, with its ZooKeeper"""
-    lines = [SKIP_CHECKS, *start_zookeeper("/tmp/zookeeper.properties"), f"{CONFLUENT}/run"]
-    address = start(one, ZOOKEEPER, lines, replaces_entry_point=True)
-    await_log(one, STARTED)
-    round_trip(address)
-
-
 def go(one):
     """Go"""
-    variables = with_kraft(COMMON) | {"KAFKA_REST_BOOTSTRAP_SERVERS": KRAFT["KAFKA_LISTENERS"]}
+    variables = with_kraft(COMMON) | {"KAFKA_REST_BOOTSTRAP_SERVERS": with_kraft(COMMON)["KAFKA_LISTENERS"]}
     lines = [f"source {CONFLUENT}/bash-config", *format_storage("$(kafka-storage random-uuid)"), SKIP_CHECKS,
              f"{CONFLUENT}/configure", f"{CONFLUENT}/launch"]
-    address = start(one, variables, lines, script="/usr/sbin/testcontainers_start.sh", shell="bash", replaces_entry_point=True)
+    address = start(one, variables, lines, script="/usr/sbin/testcontainers_start.sh", shell="bash")
     await_log(one, RUNNING)
-    round_trip(address)
-
-
-def start_as_python(one, variables, lines):
-    lines = [*lines, f". {CONFLUENT}/bash-config", f"{CONFLUENT}/configure", f"{CONFLUENT}/launch"]
-    return start(one, variables, lines, script="/tc-start.sh", shell="sh", broker_host="$(hostname -i | cut -d' ' -f1)")
-
-
-def python(one):
-    """Python, with its ZooKeeper"""
-    address = start_as_python(one, COMMON, [*start_zookeeper(), "export KAFKA_ZOOKEEPER_CONNECT=localhost:2181"])
-    await_log(one, STARTED)
-    round_trip(address)
-    assert f"BROKER://{one.address}:9092" in one.ready().said(), one.said()
-
-
-def python_kraft(one):
-    """Python, with KRaft"""
-    address = start_as_python(one, KRAFT, format_storage())
-    await_log(one, "Kafka Server started")
     round_trip(address)
 
 
@@ -162,14 +107,14 @@ def start_as_node(one, add_mode, lines):
         "KAFKA_LISTENER_NAME_SECURE_SCRAM-SHA-512_SASL_JAAS_CONFIG": "org.apache.kafka.common.security.scram.ScramLoginModule required;",
     })
     secured = f"{one.address}:9096"
-    start(one, variables, [*lines, f"{CONFLUENT}/run"], replaces_entry_point=True, more_listeners=f",SECURE://{secured}")
+    start(one, variables, [*lines, f"{CONFLUENT}/run"], more_listeners=f",SECURE://{secured}")
     one.healthy(one.image.config["Healthcheck"]["Test"])
     return secured, *login("SCRAM-SHA-512", "shop", "horse", "SASL_SSL"), f"ssl.ca.location={certificates.folder}/ca.pem"
 
 
 def node(one):
     """Node, with its ZooKeeper and a SCRAM user"""
-    client = start_as_node(one, lambda variables: ZOOKEEPER | variables, [SKIP_CHECKS, *start_zookeeper()])
+    client = start_as_node(one, lambda variables: ZOOKEEPER | variables, [SKIP_CHECKS, *START_ZOOKEEPER])
     # Without a health check, the module waits for each published port: from outside, and then with this command.
     for port in [2181, 9093, 9096]:
         command(["bash", "-c", f"</dev/tcp/{one.address}/{port}"])

@@ -70,6 +70,9 @@ const NEEDS: &[Need] = &[
     cached("java/mirrormaker", MAVEN, || java::jars("mirrormaker", "tests/mirror/mirrormaker", java::ONLY_LISTED)),
     cached("java/spark", MAVEN, || java::jars("spark", "tests/mirror/spark", &[])),
     cached("java/tiered", MAVEN, || java::jars("tiered", "tests/tiered/kafka", java::ONLY_LISTED)),
+    cached("java/testcontainers", MAVEN, || java::jars("testcontainers", "tests/runtimes", &[])),
+    cached("engines", &[ROOT, MMDEBSTRAP, VENV, program("pgrep", "procps")], || servers::debian_system("engines")),
+    cached("guest", &[ROOT, MMDEBSTRAP, program("qemu-system-x86_64", "qemu-system-x86")], || servers::debian_system("guest")),
     cached("kerberos", &[KERBEROS], servers::kerberos),
     cached("kubernetes", &[MICROMAMBA], servers::kubernetes),
     cached("minio", &[MICROMAMBA], servers::minio),
@@ -81,6 +84,7 @@ const NEEDS: &[Need] = &[
 
 const JDK: Requirement = program("javac", "default-jdk-headless");
 const MAVEN: &[Requirement] = &[JDK, program("mvn", "maven")];
+const MMDEBSTRAP: Requirement = program("mmdebstrap", "mmdebstrap");
 const NODE: &[Requirement] = &[program("node", "nodejs"), program("npm", "npm")];
 const PYTHON: Requirement = program("python3", "python3");
 

@@ -28,12 +28,23 @@ pub fn kerberos() -> Done {
     )
 }
 
-/// The checkers of the chart and the compose file. Debian has neither Helm nor the API server of Kubernetes.
+/// The checkers of the chart. Debian has neither Helm nor the API server of Kubernetes.
 pub fn kubernetes() -> Done {
     let wanted = shell::root().join("tests/packages/conda-forge.txt");
     let product = shell::cache().join("kubernetes/bin/helm");
     once("kubernetes", std::slice::from_ref(&wanted), &product, || {
         conda_forge("kubernetes", &["--file", &wanted.to_string_lossy()])
+    })
+}
+
+/// A Debian system for the suite `runtimes`, which the script `make-NAME.sh` installs into `.cache/NAME`. It needs root.
+pub fn debian_system(name: &str) -> Done {
+    let script = shell::root().join(format!("tests/runtimes/make-{name}.sh"));
+    let home = shell::cache().join(name);
+    once(name, std::slice::from_ref(&script), &home, || {
+        let _may_be_missing = fs::remove_dir_all(&home);
+        fs::create_dir(&home).map_err(|why| format!("{}: {why}", home.display()))?;
+        shell::run(shell::program("bash").current_dir(&home).arg(&script))
     })
 }
 

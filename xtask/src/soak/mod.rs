@@ -30,6 +30,7 @@ The minutes are those of the last three parts. The builds and the other parts co
                   mirrors      mirrors of three Kafka brokers: elections, kill -9, Kafka Streams, 10,000 idle partitions
                   balance      the balancer with all its cases: kill -9 in each phase, rolling restarts, etcd and ZooKeeper
                   story        one cluster of the last release is upgraded, grown, damaged, mirrored and restored, under load
+                  runtimes     the packages in Docker, Podman, Compose and Testcontainers, and under systemd with a power cut
                   suites       the suites in a random order, against the release build
                   fuzz         libFuzzer with the address sanitizer, and new cases of the property tests
                   simulations  new seeds of the storage engine, the quorum and whole clusters
@@ -49,7 +50,7 @@ enum Part {
 
 /// The parts in their order, with names and shares of the time. Those without a share run once. The suites cannot stop in the middle, so
 /// they come before the parts that can make up for them.
-const PARTS: [(Part, &str, u32); 15] = [
+const PARTS: [(Part, &str, u32); 16] = [
     (Part::Seeds, "seeds", 0),
     (Part::Hunts, "hunts", 0),
     (Part::Instructions, "instructions", 0),
@@ -62,6 +63,7 @@ const PARTS: [(Part, &str, u32); 15] = [
     (Part::Whole("mirror", Pace::Thorough), "mirrors", 0),
     (Part::Whole("balance", Pace::Thorough), "balance", 0),
     (Part::Whole("story", Pace::Thorough), "story", 0),
+    (Part::Whole("runtimes", Pace::Thorough), "runtimes", 0),
     (Part::Suites, "suites", 2),
     (Part::Fuzz, "fuzz", 1),
     (Part::Simulations, "simulations", 1),
@@ -228,7 +230,7 @@ mod tests {
     fn options_select_parts_or_are_refused() {
         let options = parse("30 --only simulations --seed 7 --only fuzz").expect("valid");
         assert_eq!((options.time.as_secs(), options.seed), (1800, 7));
-        assert_eq!(options.parts, PARTS[13..]);
+        assert_eq!(options.parts, PARTS[14..]);
         assert_eq!(parse("1").expect("valid").parts, PARTS);
         for wrong in [
             "",
