@@ -4,7 +4,7 @@ import base64
 import json
 
 from browser import MARKUP, assert_fits, assert_text, expect
-from records_page import Session, column, downloaded, find, go, lines, places, show
+from records_page import Session, column, downloaded, find, go, lines, link, places, show
 from suite import TIMEOUT_SECONDS, wait_until
 
 NUMBERS = '{"id":9007199254740993,"id":0.10000000000000000001,"a":1e400}'
