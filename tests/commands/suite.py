@@ -94,6 +94,8 @@ OTHERS |= {"transaction describe", "transaction abort", "token create", "token l
 OTHERS |= {"topic restore", "cluster restore", "cluster upload"}
 # Commands that need a second cluster: see mirrors.py.
 OTHERS |= {f"mirror {verb}" for verb in ["check", "create", "alter", "pause", "resume", "promote", "failover", "delete"]}
+# See tests/mirror.
+OTHERS |= {"mirror rollback", "mirror verify", "user import"}
 # Commands that need the schema registry: see tests/registry.
 OTHERS |= {f"schema {verb}" for verb in ["list", "show", "diff", "register", "check", "compatibility", "delete", "verify"]}
 # Only the broker or the build of a package starts them, so `--help` does not list them.

@@ -55,25 +55,28 @@ def open_transaction(scene):
 
 
 def failover(scene):
-    """a failover aborts an open transaction, clamps the offset of a group, and reports both"""
+    """a failover aborts an open transaction, moves a group back to the time before it, and reports both"""
     source = scene.lab.kafka
     topic, group = source.create("failover"), "failover-group"
     source.write(topic, ["before"])
+    link = scene.link().create()
+    link.await_equal(topic)
+    source.client.set_offset(group, topic, 1)
+    link.await_offset(group, topic)
     source.client.begin(topic, topic, ["open"])
     source.write(topic, ["after"])
     producer = logs.read(source, topic).batches[1].producer
     source.client.set_offset(group, topic, 50)
-    link = scene.link().create()
     link.await_equal(topic)
     link.await_offset(group, topic)
     link.run("failover", "--yes")
     link.await_state(topic, "promoted")
     same(link.target.write(topic, ["new"]), 4)
     link.wait(lambda: same(logs.values(link.target, topic), ["before", "after", "new"]), "a consumer of committed records to reach the end")
-    same(link.target.committed(group, topic)[0], 3)
+    same(link.target.committed(group, topic)[0], 1)
     report = link.topic(topic)["failover"]
     same(report["aborted"], [[0, producer]])
-    same(report["clamps"], [{"group": group, "topic": topic, "partition": 0, "from": 50, "to": 3}])
+    same(report["clamps"], [{"group": group, "topic": topic, "partition": 0, "from": 50, "to": 1}])
 
 
 def single_topic(scene):
