@@ -240,7 +240,7 @@ impl TopicState {
             source.copied.is_some()
                 && local.copied.is_none()
                 && (local.offset > source.offset
-                    || (local.offset < source.offset && !offsets.may_have_unmarked_copies))
+                    || (local.fingerprint() != source.fingerprint() && !offsets.may_have_unmarked_copies))
         };
         let owner = if offsets.is_adopted {
             Owner::Adopted
