@@ -91,6 +91,7 @@ impl Maker {
             Some(self.dice.roll(4) as usize)
         };
         match field.kind {
+            Kind::I8 if field.tag.is_some() => out.i8(1),
             Kind::I8 => out.i8((number % 2) as i8), // also a bool, which must be 0 or 1 to come back the same
             Kind::I16 => out.i16(number as i16),
             Kind::I32 => out.i32(number as i32),

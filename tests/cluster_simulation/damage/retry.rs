@@ -15,8 +15,8 @@ use crate::{replicas, steps};
 
 const INTACT: usize = BROKERS - 1;
 const UNTIL_SETTLED: Duration = Duration::from_secs(5);
-/// The scrubber finds the damage, and each of the two replicas gives up on the other.
-const UNTIL_ABANDONED: Duration = Duration::from_secs(200);
+/// The scrubber finds the damage, in a closed log only after five minutes. Then each of the two replicas gives up on the other.
+const UNTIL_ABANDONED: Duration = Duration::from_secs(440);
 /// A replica that fetches from the other damaged one needs a second retry.
 const UNTIL_RETRIED: Duration = Duration::from_secs(1_300);
 
