@@ -49,6 +49,27 @@ pub fn dist_broker() -> Done<PathBuf> {
     broker_of("dist")
 }
 
+/// Builds the broker of packages for another architecture.
+pub fn cross_broker(triple: &str, linker: &str) -> Done<PathBuf> {
+    shell::step(&format!("building the broker for {triple} with the profile dist"));
+    // In .cargo/config.toml, Debian's name of the linker would break native builds on other distributions.
+    let variable = format!("CARGO_TARGET_{}_LINKER", triple.to_uppercase().replace('-', "_"));
+    let mut cargo = shell::cargo();
+    cargo.env(
+        &variable,
+        std::env::var_os(&variable).unwrap_or_else(|| linker.into()),
+    );
+    shell::run(cargo.args([
+        "build",
+        "--profile=dist",
+        "--quiet",
+        "--bin=ringlog",
+        "--target",
+        triple,
+    ]))?;
+    Ok(broker_in(&format!("{triple}/dist")))
+}
+
 fn broker_of(profile: &str) -> Done<PathBuf> {
     shell::step(&format!("building the broker with the profile {profile}"));
     shell::run(shell::cargo().args(["build", "--profile", profile, "--quiet", "--bin", "ringlog"]))?;

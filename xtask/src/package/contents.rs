@@ -1,8 +1,11 @@
 //! The contents that all packages share: the program, and the files that it generates, such as shell completions.
 
+use std::cell::OnceCell;
 use std::path::{Path, PathBuf};
 
 use super::licenses;
+use super::sysroot::Sysroot;
+use super::target::Target;
 use super::tree::{PLAIN, Tree};
 use crate::shell::{self, Done};
 
@@ -21,15 +24,17 @@ pub struct Contents {
     pub version: String,
     /// Empty if the program does not know it.
     pub commit: String,
-    /// As Debian and OCI call it.
-    pub architecture: &'static str,
+    pub target: Target,
+    sysroot: OnceCell<Done<Sysroot>>,
+    sysroot_folder: PathBuf,
     /// The time of all files, in seconds since 1970.
     pub time_seconds: u64,
 }
 
 impl Contents {
-    pub fn of(binary: &Path, tree: Tree) -> Done<Contents> {
-        let ringlog = |arguments: &[&str]| shell::output(shell::program(binary).args(arguments));
+    pub fn of(binary: &Path, target: Target, staging: &Tree) -> Done<Contents> {
+        let tree = Tree::new(staging.path("contents"))?;
+        let ringlog = |arguments: &[&str]| shell::output(target.program(binary).args(arguments));
         let said = ringlog(&["--version"])?;
         let (version, commit) = match said.split_whitespace().collect::<Vec<_>>()[..] {
             ["ringlog", version] => (version, ""),
@@ -39,7 +44,7 @@ impl Contents {
         let program = tree.path("bin/ringlog");
         tree.copy(binary, "bin/ringlog")?;
         shell::run(
-            shell::program("strip")
+            shell::program(target.tool("strip"))
                 .arg("--remove-section=.comment")
                 .arg(program),
         )?;
@@ -47,7 +52,7 @@ impl Contents {
             tree.write(file, ringlog(&["completion", name])?, PLAIN)?;
         }
         let pages = Tree::new(tree.path("pages"))?;
-        shell::run(shell::program(binary).arg("manual").arg(pages.path("")))?;
+        shell::run(target.program(binary).arg("manual").arg(pages.path("")))?;
         shell::run(shell::program("gzip").arg("-9nr").arg(pages.path("")))?;
         tree.copy(&pages.path(""), "share/man/man1")?;
         drop(pages);
@@ -63,20 +68,24 @@ impl Contents {
         }
         tree.write(
             format!("{DOCUMENTS}/third-party.txt"),
-            licenses::of_crates()?,
+            licenses::of_crates(target)?,
             PLAIN,
         )?;
         Ok(Contents {
             tree,
             version: version.to_owned(),
             commit: commit.to_owned(),
-            architecture: match std::env::consts::ARCH {
-                "x86_64" => "amd64",
-                "aarch64" => "arm64",
-                other => return Err(format!("no packages for the architecture {other}")),
-            },
+            target,
+            sysroot: OnceCell::new(),
+            sysroot_folder: staging.path("sysroot"),
             time_seconds: time_seconds()?,
         })
+    }
+
+    /// The first call may download packages, which the tarball does not need.
+    pub fn sysroot(&self) -> Done<&Sysroot> {
+        let unpack = || Sysroot::of(self.target, self.sysroot_folder.clone());
+        self.sysroot.get_or_init(unpack).as_ref().map_err(String::clone)
     }
 
     /// The empty name is the folder with all files.

@@ -4,17 +4,14 @@ use std::path::{Path, PathBuf};
 
 use super::contents::{Contents, DOCUMENTS};
 use super::deployed;
+use super::sysroot::Sysroot;
 use super::tree::{EXECUTABLE, PLAIN, Tree};
 use crate::shell::{self, Done};
 
 const CONFIGURATION: &str = "/etc/ringlog/server.properties";
 
 pub fn build(contents: &Contents, tree: &Tree, out: &Path) -> Done<PathBuf> {
-    let Contents {
-        version,
-        architecture,
-        ..
-    } = contents;
+    let (version, architecture) = (&contents.version, contents.target.architecture);
     let maintainer = maintainer();
     tree.copy(&contents.path(""), "usr")?;
     tree.write(CONFIGURATION, deployed("server.properties")?, PLAIN)?;
@@ -55,7 +52,7 @@ pub fn build(contents: &Contents, tree: &Tree, out: &Path) -> Done<PathBuf> {
         .replace("@ARCHITECTURE@", architecture)
         .replace("@MAINTAINER@", &maintainer)
         .replace("@KIBIBYTES@", &kibibytes.to_string())
-        .replace("@LIBRARIES@", &libraries(tree)?);
+        .replace("@LIBRARIES@", &libraries(contents.sysroot()?, tree)?);
     tree.write("DEBIAN/control", control, PLAIN)?;
     tree.write("DEBIAN/md5sums", sums, PLAIN)?;
     tree.write("DEBIAN/conffiles", format!("{CONFIGURATION}\n"), PLAIN)?;
@@ -84,7 +81,7 @@ fn maintainer() -> String {
 }
 
 /// The packages of the libraries that the program needs, with their least versions.
-fn libraries(tree: &Tree) -> Done<String> {
+fn libraries(sysroot: &Sysroot, tree: &Tree) -> Done<String> {
     // The tool runs only in the folder of a source package.
     let source = Tree::new(tree.path("source"))?;
     source.write(
@@ -92,7 +89,7 @@ fn libraries(tree: &Tree) -> Done<String> {
         "Source: ringlog\n\nPackage: ringlog\nArchitecture: any\n",
         PLAIN,
     )?;
-    let mut search = shell::program("dpkg-shlibdeps");
+    let mut search = sysroot.dpkg_shlibdeps();
     search
         .current_dir(source.path(""))
         .arg("-O")

@@ -1,4 +1,4 @@
-//! The container image: an OCI image layout in a tar file. Its one layer has the program, this machine's libraries, Bash and BusyBox,
+//! The container image: an OCI image layout in a tar file. Its one layer has the program, the sysroot's libraries, Bash and BusyBox,
 //! and the scripts of `deploy/image`, which stand in for those of Kafka's images.
 
 use std::collections::BTreeSet;
@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::contents::{Contents, DOCUMENTS};
 use super::deployed;
+use super::sysroot::Sysroot;
 use super::tree::{self, EXECUTABLE, PLAIN, Tree};
 use crate::shell::{self, Done};
 
@@ -38,10 +39,10 @@ const SECOND_NANOS: u64 = 1_000_000_000;
 pub fn build(contents: &Contents, tree: &Tree, out: &Path) -> Done<PathBuf> {
     let Contents {
         version,
-        architecture,
         time_seconds,
         ..
     } = contents;
+    let architecture = contents.target.architecture;
     let (files, layout) = (Tree::new(tree.path("files"))?, Tree::new(tree.path("layout"))?);
     add_files(contents, &files)?;
     let plain = tree.path("layer.tar");
@@ -98,11 +99,11 @@ pub fn build(contents: &Contents, tree: &Tree, out: &Path) -> Done<PathBuf> {
 
 /// The broker opens this library at the first authentication with Kerberos, so `ldd` does not list it.
 pub fn kerberos_library() -> PathBuf {
-    format!(
-        "/usr/lib/{}-linux-gnu/libgssapi_krb5.so.2",
-        std::env::consts::ARCH
-    )
-    .into()
+    kerberos_library_of(std::env::consts::ARCH)
+}
+
+fn kerberos_library_of(cpu: &str) -> PathBuf {
+    format!("/usr/lib/{cpu}-linux-gnu/libgssapi_krb5.so.2").into()
 }
 
 fn add_files(contents: &Contents, files: &Tree) -> Done {
@@ -110,30 +111,18 @@ fn add_files(contents: &Contents, files: &Tree) -> Done {
         files.copy(&contents.path(name), format!("usr/{name}"))?;
     }
     files.copy(&shell::root().join("LICENSE"), format!("usr/{DOCUMENTS}/LICENSE"))?;
-    let mut ldd = shell::program("ldd");
-    ldd.env_remove("LD_LIBRARY_PATH")
-        .arg(contents.path("bin/ringlog"))
-        .arg(BASH)
-        .arg(kerberos_library());
-    let mut listed = shell::output(&mut ldd)?;
+    let (sysroot, cpu) = (contents.sysroot()?, contents.target.cpu);
+    let libraries_of = |program: PathBuf| sysroot.libraries(&program, &kerberos_library_of(cpu));
+    let mut libraries = BTreeSet::from([kerberos_library_of(cpu)]);
+    libraries.extend(libraries_of(contents.path("bin/ringlog"))?);
+    libraries.extend(libraries_of(sysroot.path(BASH))?);
     // `ldd` fails if BusyBox is linked statically.
-    listed +=
-        &shell::output(shell::program("ldd").env_remove("LD_LIBRARY_PATH").arg(BUSYBOX)).unwrap_or_default();
-    // Lines without indentation name the files that were asked for.
-    let words = listed
-        .lines()
-        .filter(|line| line.starts_with('\t'))
-        .flat_map(str::split_whitespace);
-    let mut libraries: BTreeSet<PathBuf> = words
-        .filter(|word| word.starts_with('/'))
-        .map(PathBuf::from)
-        .collect();
-    libraries.insert(kerberos_library());
+    libraries.extend(libraries_of(sysroot.path(BUSYBOX)).unwrap_or_default());
     for library in &libraries {
-        files.copy(library, library)?;
+        files.copy(&sysroot.path(library), library)?;
     }
-    add_shell(files)?;
-    add_licenses(&packages_of(&libraries)?, files)?;
+    add_shell(sysroot, files)?;
+    add_licenses(sysroot, &packages_of(sysroot, cpu, &libraries)?, files)?;
     let authorities = tree::entries(Path::new(AUTHORITIES))?;
     let bundle: Done<String> = authorities
         .iter()
@@ -161,12 +150,12 @@ fn add_files(contents: &Contents, files: &Tree) -> Done {
 }
 
 /// The shell, its tools, and the scripts that Testcontainers calls. The entry point needs none of them.
-fn add_shell(files: &Tree) -> Done {
-    files.copy(Path::new(BUSYBOX), "usr/bin/busybox")?;
-    files.copy(Path::new(BASH), "usr/bin/bash")?;
+fn add_shell(sysroot: &Sysroot, files: &Tree) -> Done {
+    files.copy(&sysroot.path(BUSYBOX), "usr/bin/busybox")?;
+    files.copy(&sysroot.path(BASH), "usr/bin/bash")?;
     files.link("usr/bin/sh", "bash")?;
     files.link("bin", "usr/bin")?;
-    let tools = shell::output(shell::program(BUSYBOX).arg("--list"))?;
+    let tools = shell::output(sysroot.program(BUSYBOX).arg("--list"))?;
     for tool in tools
         .lines()
         .filter(|tool| !["busybox", "bash", "sh"].contains(tool))
@@ -192,32 +181,28 @@ fn add_shell(files: &Tree) -> Done {
 }
 
 /// The licenses of Debian packages, and the versions of their sources, which the GPL and the LGPL entitle recipients to.
-fn add_licenses(packages: &BTreeSet<String>, files: &Tree) -> Done {
+fn add_licenses(sysroot: &Sysroot, packages: &BTreeSet<String>, files: &Tree) -> Done {
     let copyrights = packages
         .iter()
         .map(|package| format!("/usr/share/doc/{package}/copyright"));
     let texts = ["GPL-2", "GPL-3", "LGPL-2.1"].map(|name| format!("/usr/share/common-licenses/{name}"));
     for file in copyrights.chain(texts) {
-        files.copy(Path::new(&file), &file)?;
+        files.copy(&sysroot.path(&file), &file)?;
     }
     let format = "--showformat=${Package} ${Version}: apt-get source ${source:Package}=${source:Version}\\n";
-    let sources = shell::output(
-        shell::program("dpkg-query")
-            .args(["--show", format])
-            .args(packages),
-    )?;
+    let sources = shell::output(sysroot.dpkg_query().args(["--show", format]).args(packages))?;
     files.write(format!("usr/{DOCUMENTS}/sources.txt"), sources, PLAIN)
 }
 
 /// The Debian packages of the shell, its tools and the libraries. A pattern finds each of them, whether
 /// dpkg knows it below `/lib` or `/usr/lib`.
-fn packages_of(libraries: &BTreeSet<PathBuf>) -> Done<BTreeSet<String>> {
+fn packages_of(sysroot: &Sysroot, cpu: &str, libraries: &BTreeSet<PathBuf>) -> Done<BTreeSet<String>> {
     let names = libraries
         .iter()
         .filter_map(|library| library.file_name()?.to_str());
-    let patterns = names.map(|name| format!("*/lib/{}-linux-gnu/{name}", std::env::consts::ARCH));
+    let patterns = names.map(|name| format!("*/lib/{cpu}-linux-gnu/{name}"));
     let patterns = patterns.chain([BASH, BUSYBOX].map(|program| format!("*{program}")));
-    let found = shell::output(shell::program("dpkg-query").arg("--search").args(patterns))?;
+    let found = shell::output(sysroot.dpkg_query().arg("--search").args(patterns))?;
     let packages = found.lines().filter_map(|line| line.split_once(':'));
     Ok(packages
         .filter(|(name, _)| !name.contains(' '))
@@ -229,7 +214,7 @@ fn configuration(contents: &Contents, diff_id: &str) -> Done<Value> {
     Ok(json!({
         "created": contents.date("+%Y-%m-%dT%H:%M:%SZ")?,
         "os": "linux",
-        "architecture": contents.architecture,
+        "architecture": contents.target.architecture,
         "rootfs": {"type": "layers", "diff_ids": [format!("sha256:{diff_id}")]},
         "config": {
             "User": format!("{USER}:{USER}"),

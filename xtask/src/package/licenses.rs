@@ -5,12 +5,13 @@ use std::path::Path;
 
 use serde_json::Value;
 
+use super::target::Target;
 use super::tree;
 use crate::shell::{self, Done};
 
 /// A list of the crates, and then each different text once.
-pub fn of_crates() -> Done<String> {
-    let platform = format!("--filter-platform={}-unknown-linux-gnu", std::env::consts::ARCH);
+pub fn of_crates(target: Target) -> Done<String> {
+    let platform = format!("--filter-platform={}", target.triple());
     let text = shell::output(shell::cargo().args(["metadata", "--format-version=1", "--locked", &platform]))?;
     let metadata: Value = serde_json::from_str(&text).map_err(|why| format!("cargo metadata: {why}"))?;
     let linked = linked(&metadata["resolve"]);

@@ -4,10 +4,13 @@ mod contents;
 mod debian;
 mod image;
 mod licenses;
+mod sysroot;
 mod tarball;
+mod target;
 mod tree;
 
 pub use image::{AUTHORITIES, BUSYBOX, kerberos_library};
+pub use target::Target;
 
 use std::path::{Path, PathBuf};
 
@@ -20,8 +23,9 @@ const USAGE: &str = "\
 usage: cargo xtask package [KIND]... [OPTION]...
 
   KIND            deb, tarball or image (default: all three)
+  --target NAME   amd64 or arm64, or Rust's target triple (default: this machine's architecture)
   --binary FILE   package this program, and do not build one with the profile dist
-  --out FOLDER    write the packages and SHA256SUMS there (default: target/package)";
+  --out FOLDER    write the packages and SHA256SUMS there (default: target/package; for another architecture, target/package-arm64 or -amd64)";
 
 /// Writes one kind of package into the output folder, and returns its file. The tree is empty, for its files.
 type Packager = fn(&Contents, &Tree, &Path) -> Done<PathBuf>;
@@ -36,6 +40,7 @@ const KINDS: [(&str, Packager); 3] = [
 struct Options {
     /// Empty: all.
     kinds: Vec<String>,
+    target: Option<Target>,
     binary: Option<PathBuf>,
     out: Option<PathBuf>,
 }
@@ -49,13 +54,20 @@ pub fn run(arguments: &[String]) -> Done {
     if options.wants("deb") || options.wants("image") {
         install::require(&["packagers"])?;
     }
-    let binary = options.binary.clone().map_or_else(build::dist_broker, Ok)?;
+    let target = options.target.map_or_else(Target::native, Ok)?;
+    target.check_tools()?;
+    let binary = options.binary.clone().map_or_else(|| target.build_broker(), Ok)?;
+    // Each architecture has a folder of its own, so that its SHA256SUMS replaces no other.
+    let folder = match target.is_native() {
+        true => "package".to_owned(),
+        false => format!("package-{}", target.architecture),
+    };
     let out = options
         .out
         .clone()
-        .unwrap_or_else(|| build::target().join("package"));
+        .unwrap_or_else(|| build::target().join(folder));
     let staging = Tree::new(out.join(".staging"))?;
-    let contents = Contents::of(&binary, Tree::new(staging.path("contents"))?)?;
+    let contents = Contents::of(&binary, target, &staging)?;
     let mut sums = String::new();
     for (kind, build) in KINDS.iter().filter(|(kind, _)| options.wants(kind)) {
         let file = build(&contents, &Tree::new(staging.path(kind))?, &out)?;
@@ -79,6 +91,10 @@ impl Options {
             };
             match word.as_str() {
                 "--binary" => options.binary = Some(path()?),
+                "--target" => {
+                    let name = words.next().ok_or("--target needs a value")?;
+                    options.target = Some(Target::named(name)?);
+                }
                 "--out" => options.out = Some(path()?),
                 kind if KINDS.iter().any(|(known, _)| *known == kind) => options.kinds.push(word.clone()),
                 other => return Err(format!("{other}: no such kind or option")),
@@ -110,7 +126,17 @@ mod tests {
         assert!(options.wants("deb") && !options.wants("image"));
         assert_eq!(options.binary, Some(PathBuf::from("/b")));
         assert!(parse("").expect("valid").wants("image"));
-        for wrong in ["rpm", "--out", "--binary=/b"] {
+        for name in ["arm64", "aarch64", "aarch64-unknown-linux-gnu"] {
+            let options = parse(&format!("--target {name}")).expect("valid");
+            assert_eq!(options.target, Some(Target::ARM64));
+        }
+        for wrong in [
+            "rpm",
+            "--target",
+            "--target aarch64-apple-darwin",
+            "--out",
+            "--binary=/b",
+        ] {
             assert!(parse(wrong).is_err(), "{wrong}");
         }
     }

@@ -7,7 +7,10 @@ use super::tree::Tree;
 use crate::shell::{self, Done};
 
 pub fn build(contents: &Contents, tree: &Tree, out: &Path) -> Done<PathBuf> {
-    let name = format!("ringlog-{}-linux-{}", contents.version, contents.architecture);
+    let name = format!(
+        "ringlog-{}-linux-{}",
+        contents.version, contents.target.architecture
+    );
     tree.copy(&contents.path(""), &name)?;
     tree.copy(
         &shell::root().join("LICENSE"),
