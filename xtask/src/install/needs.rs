@@ -51,6 +51,7 @@ const NEEDS: &[Need] = &[
     of_system("zookeeper", &[JDK, file("/usr/share/java/zookeeper.jar", "zookeeper")]),
     of_system("packagers", PACKAGERS),
     of_system("package-checkers", PACKAGE_CHECKERS),
+    of_system("cross-arm64", CROSS_ARM64),
     cached("python", &[VENV], || virtual_environment("python", &["tests/clients/confluent", "tests/clients/aiokafka"])),
     cached("python-drills", &[VENV], || virtual_environment("python-drills", &["tests/cluster"])),
     cached("registry-python", &[VENV], || virtual_environment("registry-python", &["tests/registry/clients/python"])),
@@ -77,6 +78,7 @@ const NEEDS: &[Need] = &[
     cached("kubernetes", &[MICROMAMBA], servers::kubernetes),
     cached("minio", &[MICROMAMBA], servers::minio),
     cached("prometheus", &[PROMETHEUS], servers::prometheus),
+    cached("rust-arm64", &[MICROMAMBA], servers::rust_for_arm64),
     cached("seaweedfs", &[MICROMAMBA_OR_GO], servers::seaweedfs),
     cached("dataset", &[APT], || dataset::run().map(drop)),
     cached("cargo-fuzz", &[program("c++", "g++")], cargo_fuzz),
@@ -107,6 +109,12 @@ const PACKAGERS: &[Requirement] = &[
         is_met: |_| package::kerberos_library().exists(),
         remedy: Remedy::Packages("libgssapi-krb5-2"),
     },
+];
+
+const CROSS_ARM64: &[Requirement] = &[
+    program("aarch64-linux-gnu-gcc", "gcc-aarch64-linux-gnu"),
+    file("/usr/aarch64-linux-gnu/lib/libc.so", "libc6-dev-arm64-cross"),
+    program("qemu-aarch64", "qemu-user"),
 ];
 
 const PACKAGE_CHECKERS: &[Requirement] = &[

@@ -12,6 +12,12 @@ const SEAWEEDFS_MODULE: &str = "github.com/seaweedfs/seaweedfs@v0.0.0-2026110900
 
 const MINIO_PACKAGE: &str = "minio-server=2025.01.20.14.49.07";
 
+const RUST_PACKAGES: [&str; 3] = [
+    "rust=1.94.0",
+    "rust-std-x86_64-unknown-linux-gnu=1.94.0",
+    "rust-std-aarch64-unknown-linux-gnu=1.94.0",
+];
+
 pub const PROMETHEUS_PROGRAMS: [&str; 2] = ["prometheus", "promtool"];
 
 /// A KDC, the commands for its tickets, and the part of librdkafka's authentication that uses them. Without micromamba, the suite takes
@@ -69,6 +75,16 @@ pub fn minio() -> Done {
     once("minio", &[], &shell::cache().join("minio/bin/minio"), || {
         conda_forge("minio", &[MINIO_PACKAGE])
     })
+}
+
+/// A Rust toolchain for machines whose own lacks the target ARM64. Its dependencies would add a second C compiler.
+pub fn rust_for_arm64() -> Done {
+    once(
+        "rust-arm64",
+        &[],
+        &shell::cache().join("rust-arm64/bin/rustc"),
+        || conda_forge("rust-arm64", &[&["--no-deps"], &RUST_PACKAGES[..]].concat()),
+    )
 }
 
 /// Only unpacks Debian's Prometheus. Its installation would start a service that listens on all interfaces.

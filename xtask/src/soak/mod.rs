@@ -1,5 +1,6 @@
 //! `cargo xtask soak MINUTES`: searches for faults with everything that depends on chance or takes long. The gate only replays.
 
+mod arm64;
 mod instructions;
 mod simulations;
 
@@ -31,6 +32,7 @@ The minutes are those of the last three parts. The builds and the other parts co
                   balance      the balancer with all its cases: kill -9 in each phase, rolling restarts, etcd and ZooKeeper
                   story        one cluster of the last release is upgraded, grown, damaged, mirrored and restored, under load
                   runtimes     the packages in Docker, Podman, Compose and Testcontainers, and under systemd with a power cut
+                  arm64        the packages for ARM64 under QEMU: hardware CRC, kcat, and the data of the releases
                   suites       the suites in a random order, against the release build
                   fuzz         libFuzzer with the address sanitizer, and new cases of the property tests
                   simulations  new seeds of the storage engine, the quorum and whole clusters
@@ -43,6 +45,7 @@ enum Part {
     Instructions,
     /// One suite with all its cases.
     Whole(&'static str, Pace),
+    Arm64,
     Suites,
     Fuzz,
     Simulations,
@@ -50,7 +53,7 @@ enum Part {
 
 /// The parts in their order, with names and shares of the time. Those without a share run once. The suites cannot stop in the middle, so
 /// they come before the parts that can make up for them.
-const PARTS: [(Part, &str, u32); 16] = [
+const PARTS: [(Part, &str, u32); 17] = [
     (Part::Seeds, "seeds", 0),
     (Part::Hunts, "hunts", 0),
     (Part::Instructions, "instructions", 0),
@@ -64,6 +67,7 @@ const PARTS: [(Part, &str, u32); 16] = [
     (Part::Whole("balance", Pace::Thorough), "balance", 0),
     (Part::Whole("story", Pace::Thorough), "story", 0),
     (Part::Whole("runtimes", Pace::Thorough), "runtimes", 0),
+    (Part::Arm64, "arm64", 0),
     (Part::Suites, "suites", 2),
     (Part::Fuzz, "fuzz", 1),
     (Part::Simulations, "simulations", 1),
@@ -99,6 +103,7 @@ pub fn run(arguments: &[String]) -> Done {
                 Part::Hunts => simulations::hunt(),
                 Part::Instructions => instructions::count(&build::tested_broker(build::release_broker)?),
                 Part::Whole(suite, pace) => whole_suite(suite, pace, *seed),
+                Part::Arm64 => arm64::test(),
                 Part::Suites => run_suites(time, *seed),
                 Part::Fuzz => shell::all_of([properties(*seed), fuzz::search_for(time, *seed)]),
                 Part::Simulations => simulations::search(time, *seed),
@@ -162,6 +167,7 @@ impl Options {
                 Part::Whole(suite, pace) => {
                     Selection::install(&[suite], *pace)?.harness(None, build::release_broker)?;
                 }
+                Part::Arm64 => arm64::prepare()?,
                 Part::Suites => {
                     Selection::install(&[], Pace::Quick)?.harness(None, build::release_broker)?;
                     without_stores()?;
@@ -230,7 +236,7 @@ mod tests {
     fn options_select_parts_or_are_refused() {
         let options = parse("30 --only simulations --seed 7 --only fuzz").expect("valid");
         assert_eq!((options.time.as_secs(), options.seed), (1800, 7));
-        assert_eq!(options.parts, PARTS[14..]);
+        assert_eq!(options.parts, PARTS[15..]);
         assert_eq!(parse("1").expect("valid").parts, PARTS);
         for wrong in [
             "",
