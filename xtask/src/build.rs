@@ -49,6 +49,9 @@ pub fn dist_broker() -> Done<PathBuf> {
     broker_of("dist")
 }
 
+/// Without this feature, crc32c calls a function for every 8 bytes on ARM64. ARMv8.1 requires the instruction.
+const INLINE_CRC: &str = "--config=target.aarch64-unknown-linux-gnu.rustflags=['-Ctarget-feature=+crc']";
+
 /// Builds the broker of packages for another architecture.
 pub fn cross_broker(triple: &str, linker: &str) -> Done<PathBuf> {
     shell::step(&format!("building the broker for {triple} with the profile dist"));
@@ -64,6 +67,7 @@ pub fn cross_broker(triple: &str, linker: &str) -> Done<PathBuf> {
         "--profile=dist",
         "--quiet",
         "--bin=ringlog",
+        INLINE_CRC,
         "--target",
         triple,
     ]))?;
@@ -72,7 +76,15 @@ pub fn cross_broker(triple: &str, linker: &str) -> Done<PathBuf> {
 
 fn broker_of(profile: &str) -> Done<PathBuf> {
     shell::step(&format!("building the broker with the profile {profile}"));
-    shell::run(shell::cargo().args(["build", "--profile", profile, "--quiet", "--bin", "ringlog"]))?;
+    shell::run(shell::cargo().args([
+        "build",
+        "--profile",
+        profile,
+        "--quiet",
+        "--bin",
+        "ringlog",
+        INLINE_CRC,
+    ]))?;
     Ok(broker_in(profile))
 }
 
