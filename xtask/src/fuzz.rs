@@ -11,11 +11,12 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
+/// Time of an ordinary target.
 const SECONDS: u64 = 15;
 /// libFuzzer chooses a seed itself.
 const ANY_SEED: u32 = 0;
 
-/// Formats with few fields. At 100,000 inputs a second, a third of the time covers them.
+/// Formats with few fields. At 100,000 inputs a second, a few seconds cover them.
 const SMALL: [&str; 7] = [
     "epoch_checkpoint",
     "offset_index",
@@ -41,7 +42,8 @@ pub fn smoke(arguments: &[String]) -> Done {
         None => SECONDS,
     };
     prepare()?;
-    search(targets()?, seconds, ANY_SEED)
+    let seconds_of = |target: &str| seconds * weight(target).min(SECONDS) / SECONDS;
+    search(targets()?, seconds_of, ANY_SEED)
 }
 
 /// Builds the targets and writes their seeds.
@@ -57,16 +59,34 @@ pub fn prepare() -> Done {
 /// Divides the time among the targets.
 pub fn search_for(time: Duration, seed: u64) -> Done {
     let targets = targets()?;
-    let thirds: u64 = targets.iter().map(|target| thirds_of(target)).sum();
-    let seconds = time.as_secs() * lanes() as u64 * 3 / thirds.max(1);
-    search(targets, seconds, seed as u32)
+    let total_weight = targets.iter().map(|target| weight(target)).sum();
+    let seconds_of = |target: &str| share_seconds(target, total_weight, time, lanes());
+    search(targets, seconds_of, seed as u32)
 }
 
-fn search(targets: Vec<String>, seconds: u64, seed: u32) -> Done {
+/// Seconds of a target in a search of 12 minutes on two cores.
+fn weight(target: &str) -> u64 {
+    match target {
+        // After a crash, these two parsers decide which records survive.
+        "segment_recovery" | "journal_file" => 600,
+        "log_operations" | "record_batch" => 2 * SECONDS,
+        _ if SMALL.contains(&target) => 4,
+        _ => SECONDS,
+    }
+}
+
+/// A target runs on one lane, so it gets at most the time of the whole search.
+fn share_seconds(target: &str, total_weight: u64, time: Duration, lanes: usize) -> u64 {
+    (time.as_secs() * lanes as u64 * weight(target) / total_weight).min(time.as_secs())
+}
+
+fn search(mut targets: Vec<String>, seconds_of: impl Fn(&str) -> u64 + Sync, seed: u32) -> Done {
+    // The lanes take the longest targets first, from the end of the list, and so finish together.
+    targets.sort_by_key(|target| weight(target));
     let targets = Mutex::new(targets);
+    let run = |target: String| search_one(&target, seconds_of(&target), seed);
     // run all targets, so that one finding does not hide another
-    let one_lane =
-        || shell::all_of(iter::from_fn(|| next(&targets)).map(|target| search_one(&target, seconds, seed)));
+    let one_lane = || shell::all_of(iter::from_fn(|| next(&targets)).map(run));
     thread::scope(|scope| {
         let running: Vec<_> = (0..lanes()).map(|_| scope.spawn(one_lane)).collect();
         let panicked = |_| Err("a thread has panicked".to_owned());
@@ -87,15 +107,12 @@ fn next(targets: &Mutex<Vec<String>>) -> Option<String> {
     targets.lock().unwrap_or_else(PoisonError::into_inner).pop()
 }
 
-fn thirds_of(target: &str) -> u64 {
-    if SMALL.contains(&target) { 1 } else { 3 }
-}
-
 fn search_one(target: &str, seconds: u64, seed: u32) -> Done {
     // for libFuzzer, no seconds mean no limit
-    let seconds = (seconds * thirds_of(target)).div_ceil(3).max(1);
-    let (corpus, seeds) = (format!("fuzz/corpus/{target}"), format!("fuzz/seeds/{target}"));
-    fs::create_dir_all(shell::root().join(&corpus)).map_err(|why| format!("{corpus}: {why}"))?;
+    let seconds = seconds.max(1);
+    let (corpus, seeds) = (format!("corpus/{target}"), format!("seeds/{target}"));
+    fs::create_dir_all(shell::root().join("fuzz").join(&corpus))
+        .map_err(|why| format!("fuzz/{corpus}: {why}"))?;
     let mut command = fuzz("run");
     command
         .args([target, &corpus, &seeds, "--"])
@@ -104,10 +121,15 @@ fn search_one(target: &str, seconds: u64, seed: u32) -> Done {
         .arg(format!("-artifact_prefix={seeds}/"))
         .args(LIMITS)
         .args(["-verbosity=0", "-print_funcs=0", "-print_final_stats=1"]);
+    if target == "log_operations" {
+        // Tasks of its reactor outlive an input. libFuzzer would suspect a leak, repeat the input and scan the whole heap.
+        // The sanitizer still reports leaks at the exit.
+        command.arg("-detect_leaks=0");
+    }
     let mut said = format!("== fuzz {target}, {seconds} s\n").into_bytes();
     let done = shell::run_kept(&mut command, &mut said);
     let _ = io::stderr().lock().write_all(&said); // the reader may have closed the pipe
-    done.map_err(|_| format!("{target} has failed; an input that fails is now in {seeds}"))
+    done.map_err(|_| format!("{target} has failed; an input that fails is now in fuzz/{seeds}"))
 }
 
 /// The files of `fuzz/fuzz_targets`. `cargo fuzz list` would also name the program that creates the seeds.
@@ -125,11 +147,32 @@ fn fuzz(subcommand: &str) -> std::process::Command {
     let mut command = shell::cargo();
     // cargo-fuzz needs unstable compiler flags; this variable makes the stable toolchain accept them
     command.env("RUSTC_BOOTSTRAP", "1");
-    // a little optimisation compiles several times as quickly as cargo-fuzz's default
-    command.env("CARGO_PROFILE_DEV_OPT_LEVEL", "1");
     command.env("CARGO_INCREMENTAL", "0");
-    command.args(["fuzz", subcommand, "--dev", "--codegen-units=16"]);
-    // build scripts read RUSTC_BOOTSTRAP: in the folder of the gate, each change of it would compile everything again
-    command.args(["--target-dir", "fuzz/target"]);
+    // fuzz/.cargo/config.toml optimises the profile `dev`
+    command.current_dir(shell::root().join("fuzz"));
+    // the coverage counters prevent inlining between codegen units
+    command.args(["fuzz", subcommand, "--dev", "--codegen-units=1"]);
     command
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// fuzz/README.md promises this time. A new or renamed target must not take it away.
+    #[test]
+    fn twelve_minutes_give_ten_to_the_parsers_of_the_log_and_the_journal() {
+        let targets = targets().expect("the folder is readable");
+        let total_weight = targets.iter().map(|target| weight(target)).sum();
+        let time = Duration::from_secs(12 * 60 - 1); // the soak's clock is already running
+        for lanes in [2, 64] {
+            let is_long =
+                |target: &&String| (600..720).contains(&share_seconds(target, total_weight, time, lanes));
+            let long: Vec<&str> = targets.iter().filter(is_long).map(String::as_str).collect();
+            assert!(
+                long.contains(&"segment_recovery") && long.contains(&"journal_file"),
+                "{long:?}"
+            );
+        }
+    }
 }
