@@ -76,6 +76,8 @@ pub struct BrokerFacts {
     pub rack: Option<String>,
     pub is_fenced: bool,
     pub is_stopping: bool,
+    /// `ringlog.demoted.brokers` lists it.
+    pub is_demoted: bool,
     /// Its version has the balancer.
     pub knows_balancer: bool,
     /// Its online log directories.

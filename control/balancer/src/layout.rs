@@ -23,6 +23,8 @@ pub struct Broker {
     pub id: i32,
     pub rack: Option<String>,
     pub standing: Standing,
+    /// It leads only the partitions that no other replica can lead.
+    pub is_demoted: bool,
     /// 0 if it is unknown. The broker then counts as an average one.
     pub shard_count: usize,
     pub file_systems: Vec<FileSystem>,

@@ -35,9 +35,14 @@ pub fn has_work(config: &BrokerConfig, image: &ClusterImage) -> bool {
 
 /// Visits every partition, so call it on a helper thread.
 pub fn of(config: &BrokerConfig, view: &ConfigView<'_>, image: &ClusterImage, voters: &[BrokerId]) -> Facts {
+    let demoted = view.demoted_brokers();
     Facts {
         settings: settings(config, image),
-        brokers: image.brokers().values().map(|one| broker(one)).collect(),
+        brokers: image
+            .brokers()
+            .values()
+            .map(|one| broker(one, &demoted))
+            .collect(),
         topics: topics(config, view, image),
         voters: ids(voters),
         decommissions: decommissions(image).collect(),
@@ -47,7 +52,7 @@ pub fn of(config: &BrokerConfig, view: &ConfigView<'_>, image: &ClusterImage, vo
     }
 }
 
-fn broker(broker: &BrokerImage) -> BrokerFacts {
+fn broker(broker: &BrokerImage, demoted: &[i32]) -> BrokerFacts {
     BrokerFacts {
         id: broker.id.0,
         epoch: broker.epoch.0,
@@ -56,6 +61,7 @@ fn broker(broker: &BrokerImage) -> BrokerFacts {
         // An impaired broker joins no ISR either, so a move to it would not end. The balancer itself relieves a full disk.
         is_stopping: broker.in_controlled_shutdown
             || broker.impairment.is_some() && broker.full_log_dirs.is_empty(),
+        is_demoted: demoted.contains(&broker.id.0),
         knows_balancer: knows_balancer(broker),
         directories: broker.log_dirs.clone(),
         cordoned: broker.cordoned_log_dirs.clone().unwrap_or_default(),

@@ -233,6 +233,9 @@ impl Cluster {
     }
 
     pub(super) fn rank(&self, at: At, broker: i32) -> usize {
+        if self.facts.broker(broker).is_some_and(|broker| broker.is_demoted) {
+            return usize::MAX;
+        }
         let rack = self.facts.broker(broker).and_then(|broker| broker.rack.as_ref());
         let racks = &self.facts.topics[at.0].leader_racks;
         racks

@@ -35,12 +35,18 @@ pub(super) struct Host<'a> {
     pub rack: Option<usize>,
     pub standing: Standing,
     pub is_drained: bool,
+    pub is_demoted: bool,
 }
 
 impl Host<'_> {
-    /// Whether it has a share of the load.
+    /// Whether it may get replicas, now or later.
     pub fn is_member(&self) -> bool {
         !self.is_drained && self.standing < Standing::Cordoned
+    }
+
+    /// Whether it has a share of the load. A demoted broker has none, or it would get followers to make up for the traffic of leaders.
+    pub fn has_share(&self) -> bool {
+        self.is_member() && !self.is_demoted
     }
 }
 
@@ -144,8 +150,11 @@ impl<'a> Draft<'a> {
         slots
     }
 
-    /// The position of the broker's rack among the racks that should lead. Lower is better.
+    /// The position of the broker's rack among the racks that should lead. Lower is better, and demoted brokers come last.
     pub fn rank(&self, partition: &Partition, host: usize) -> usize {
+        if self.hosts[host].is_demoted {
+            return usize::MAX;
+        }
         let rack = || self.hosts[host].listed?.rack.as_ref();
         let racks = &partition.leader_racks;
         racks
@@ -220,6 +229,7 @@ fn hosts<'a>(layout: &'a Layout, goal: &Goal) -> Vec<Host<'a>> {
         rack: listed.and_then(|broker| racks.iter().position(|rack| Some(*rack) == broker.rack.as_ref())),
         standing: listed.map_or(Standing::Dead, |broker| broker.standing),
         is_drained: goal.drained.contains(&id),
+        is_demoted: listed.is_some_and(|broker| broker.is_demoted),
     });
     hosts.collect()
 }

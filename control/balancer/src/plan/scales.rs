@@ -96,7 +96,7 @@ impl Scales {
             sums = scales.fill(draft);
         }
         let members: Vec<usize> = (0..draft.hosts.len())
-            .filter(|host| draft.hosts[*host].is_member())
+            .filter(|host| draft.hosts[*host].has_share())
             .collect();
         let member_count = members.len().max(1) as f64;
         scales.means = sums.map(|sum| sum / member_count);
@@ -127,7 +127,8 @@ impl Scales {
             self.place(at, draft.partition(at), slots, 1.0);
         }
         let hosts = draft.hosts.iter().zip(&self.hosts);
-        let shared = hosts.filter(|(host, _)| host.is_drained || host.standing != Standing::Cordoned);
+        let shared =
+            hosts.filter(|(host, _)| host.has_share() || host.is_drained || host.standing == Standing::Dead);
         [BYTES, TRAFFIC, REPLICAS, LEADERS]
             .map(|measure| shared.clone().map(|(_, own)| own.whole[measure].load).sum())
     }
@@ -269,7 +270,7 @@ impl Draft<'_> {
 fn fractions(draft: &Draft<'_>, size: impl Fn(usize) -> f64) -> Vec<f64> {
     let hosts = draft.hosts.iter().enumerate();
     let sizes: Vec<Option<f64>> = hosts
-        .map(|(at, host)| host.is_member().then(|| size(at)))
+        .map(|(at, host)| host.has_share().then(|| size(at)))
         .collect();
     let known = sizes.iter().flatten().filter(|size| **size > 0.0);
     let mean = (known.clone().sum::<f64>() / known.count().max(1) as f64).max(1.0);

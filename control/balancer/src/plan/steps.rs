@@ -129,7 +129,7 @@ impl Look<'_, '_> {
         let sources = slots
             .iter()
             .enumerate()
-            .filter(|(_, slot)| draft.hosts[slot.host].is_member());
+            .filter(|(_, slot)| draft.hosts[slot.host].has_share());
         let sources = sources.map(|(position, slot)| {
             let (as_follower, as_leader) = costs(slot.host, slot.reads, -1.0);
             let cost = if position == 0 { as_leader } else { as_follower } - self.price_of_replica(slot.host);
@@ -218,7 +218,7 @@ impl Look<'_, '_> {
 impl Draft<'_> {
     pub fn best_step(&self, at: usize, options: Options<'_>) -> Option<Step> {
         let (partition, slots) = (self.partition(at), &self.slots[at]);
-        let may_lead = options.may_lead && self.hosts[slots.first()?.host].is_member();
+        let may_lead = options.may_lead && self.hosts[slots.first()?.host].has_share();
         let (copy_price, lead_price) = self.prices(partition.bytes);
         let mut look = Look {
             draft: self,
@@ -261,7 +261,7 @@ impl Draft<'_> {
     }
 
     pub fn is_open(&self, host: usize) -> bool {
-        self.hosts[host].standing == Standing::Open && !self.hosts[host].is_drained
+        self.hosts[host].standing == Standing::Open && self.hosts[host].has_share()
     }
 
     /// The replica on `host` that can replace the one at `position`, if the racks that should lead and the room allow it.

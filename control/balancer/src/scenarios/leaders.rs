@@ -140,3 +140,30 @@ fn leaders_are_evened_inside_their_preferred_rack() {
     }
     assert_eq!(cluster.started.len(), count);
 }
+
+/// Breaks in production: one broker keeps all leaderships of a demoted one, or they never return after the demotion.
+#[test]
+fn the_other_brokers_share_the_leaders_of_a_demoted_one() {
+    let mut cluster = Cluster::new(BalanceMode::On, &[""; 3]);
+    let replicas = (0..12).map(|index| (0..3).map(|own| (index + own) % 3 + 1).collect());
+    cluster.add_topic(replicas.zip(logs(12)));
+    for (is_demoted, leaders) in [(true, [0.0, 6.0, 6.0]), (false, [4.0; 3])] {
+        cluster.broker(1).is_demoted = is_demoted;
+        cluster.elect_leaders();
+        cluster.run(3 * WINDOW);
+        assert_eq!([1, 2, 3].map(|id| cluster.load(id)[3]), leaders);
+    }
+}
+
+/// Breaks in production: a broker that an operator wants to spare gets more load, or a demotion blocks the healing.
+#[test]
+fn a_demoted_broker_gets_only_replicas_that_must_move() {
+    let mut cluster = even_cluster(BalanceMode::On, &[""; 3], 6);
+    cluster.add_broker("", &[1000 * GB]);
+    cluster.broker(4).is_demoted = true;
+    cluster.run(3 * WINDOW);
+    assert_eq!(cluster.replica_count(4), 0);
+    cluster.kill(3);
+    cluster.run(cluster.facts.settings.dead + WINDOW);
+    assert_eq!(cluster.replica_count(4), 6);
+}

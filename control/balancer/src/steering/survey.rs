@@ -126,6 +126,7 @@ impl View<'_> {
             id: broker.id,
             rack: broker.rack.clone(),
             standing: self.standing(broker.id),
+            is_demoted: broker.is_demoted,
             shard_count: meter.map_or(0, |meter| meter.report.shard_count),
             file_systems,
             directories: directories.collect(),

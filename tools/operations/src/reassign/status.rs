@@ -84,10 +84,15 @@ impl Status {
                 }
             }
         }
+        // A broker that has not sent its sizes may hang.
+        let demoted = match brokers.values().find(|broker| broker.sizes.is_some()) {
+            Some(broker) if !candidates.is_empty() => electable::demoted_brokers(cluster, broker.id).await,
+            _ => Vec::new(),
+        };
         let racks = brokers
             .values()
             .filter_map(|broker| Some((broker.id, broker.rack.as_deref()?)));
-        let electable_count = electable::count(cluster, &candidates, &racks.lean_collect()).await?;
+        let electable_count = electable::count(cluster, &candidates, &racks.lean_collect(), &demoted).await?;
         let steps = balancer.iter().flat_map(|status| &status.running);
         let goals = BTreeMap::from_iter(steps.map(|step| ((step.topic.clone(), step.partition), step.goal)));
         let moves = moves.into_iter().map(|(key, ongoing)| {
