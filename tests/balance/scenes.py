@@ -12,7 +12,7 @@ from storage import SmallDisk
 from traffic import Traffic
 
 KIB, MIB = 1 << 10, 1 << 20
-# The planner evens partitions of up to 1 MB by their count, and larger ones by their bytes.
+# The planner balances partitions of up to 1 MB by their count, and larger ones by their bytes.
 LARGE = 1280 * KIB
 # At this rate, a move of a large partition takes longer than any wait, and still shows progress. It ends when the rate is raised.
 SLOW, FAST = 8 * KIB, 50 * MIB

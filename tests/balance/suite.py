@@ -15,7 +15,7 @@ from scenes import Scene
 from suite import TARGET, Skip
 
 # The longest come first, so that none of them runs alone at the end.
-PARTS = ["evening", "decommission", "disks", "reassign", "healing", "cordon", "racks", "manual", "cores"]
+PARTS = ["rebalancing", "decommission", "disks", "reassign", "healing", "cordon", "racks", "manual", "cores"]
 LONG_PARTS = ["kills", "workloads", "stores"]
 # Cases mostly wait: for an election, for reports, or for a window.
 BESIDE = 4

@@ -11,7 +11,7 @@ from load import CONFIGS, Load
 from waiting import SECONDS, eventually, same
 
 TOPIC = "load"
-# For each partition. That is less traffic than the balancer evens.
+# For each partition. That is too little traffic to begin a rebalance.
 INTERVAL_US = 200_000
 
 

@@ -112,11 +112,11 @@ pub const FEW: &str = "few large moves run at once";
 pub const RATE: &str = "a move has the configured rate";
 /// The balancer does only what its mode allows, and changes neither the reassignments nor the throttles of an operator.
 pub const OPERATOR: &str = "the operator's choices stay";
-/// Evening and the repair of racks wait while a broker is down.
-pub const CALM: &str = "a restart causes no move";
+/// Rebalancing and the repair of racks wait while a broker is down.
+pub const STABLE: &str = "a restart causes no move";
 /// Healing waits for `ringlog.balance.dead.ms`, and while a third of the brokers or a rack is down.
-pub const STORM: &str = "only the replicas of a few dead brokers are replaced";
-/// Evening does not move a partition that has moved recently.
-pub const REST: &str = "a moved partition rests";
+pub const OUTAGE: &str = "only the replicas of a few dead brokers are replaced";
+/// Rebalancing does not move a partition that has moved recently.
+pub const COOLDOWN: &str = "a moved partition stays during its cooldown";
 /// Each move finishes or is cancelled, each goal is reached, and the balancer then leaves no state and writes nothing.
 pub const ENDS: &str = "the balancer reaches its goals";

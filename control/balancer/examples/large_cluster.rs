@@ -37,7 +37,7 @@ fn main() {
     ] {
         let (mut facts, mut balancer) = (facts(filled_count), Balancer::default());
         let window = facts.settings.window;
-        // An evening begins after one window.
+        // A rebalance begins after one window.
         for now in [Duration::ZERO, window / 2, window] {
             send_reports(&mut balancer, now, &facts, is_skewed);
             if now < window {

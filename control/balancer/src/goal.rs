@@ -18,7 +18,7 @@ pub struct Goal {
     pub tolerance: f64,
     pub scope: Scope,
     /// `None` for a command, whose plan reaches its goal or fails.
-    pub upkeep: Option<Upkeep>,
+    pub balancer_goals: Option<BalancerGoals>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub enum Scope {
 
 /// The additional goals of the balancer. Its plans never fail: they do what is possible, and name the obstacles.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Upkeep {
+pub struct BalancerGoals {
     /// No move fills a file system beyond this.
     pub disk_percent: u8,
     /// Relieves the file systems beyond `disk_percent`.
@@ -42,9 +42,9 @@ pub struct Upkeep {
     /// Why the repair of racks has to wait.
     pub rack_delay: Option<Cause>,
     pub changes_leaders: bool,
-    /// The evenings that may run.
-    pub evenings: BTreeMap<Evening, Phase>,
-    /// The imbalances that have lasted long enough to begin an evening. `None`: all.
+    /// The rebalances that may run.
+    pub rebalances: BTreeMap<RebalanceKind, RebalancePhase>,
+    /// The imbalances that have lasted long enough to begin a rebalance. `None`: all.
     pub lasting: Option<BTreeSet<Imbalance>>,
 }
 
@@ -58,14 +58,14 @@ pub(crate) fn fill_percent(disk_percent: u8, goal: BalanceGoal) -> f64 {
     }
 }
 
-/// Whether the goal overrides rests, exclusions and racks.
+/// Whether the goal overrides cooldowns, exclusions and racks.
 pub(crate) fn is_required(goal: BalanceGoal) -> bool {
     matches!(goal, BalanceGoal::Heal | BalanceGoal::Decommission)
 }
 
 /// Each kind begins and ends by itself, so that uneven leaders cause no copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Evening {
+pub enum RebalanceKind {
     /// Moves replicas between brokers, and changes leaders.
     Brokers,
     /// Only changes leaders.
@@ -74,9 +74,9 @@ pub enum Evening {
     Directories,
 }
 
-/// An evening aims at half the tolerance, so that noise does not carry its result out of the tolerance.
+/// A rebalance aims at half the tolerance, so that noise does not carry its result out of the tolerance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Phase {
+pub enum RebalancePhase {
     /// It begins at twice the tolerance.
     Idle,
     /// Its last plan has started completely. It continues beyond the tolerance.
@@ -105,12 +105,12 @@ pub enum Measure {
 }
 
 impl Measure {
-    /// The evening that an imbalance of this measure begins.
-    pub(crate) fn evening(self) -> Evening {
+    /// The kind of rebalance that an imbalance of this measure begins.
+    pub(crate) fn rebalance_kind(self) -> RebalanceKind {
         match self {
-            Measure::Bytes | Measure::Traffic | Measure::Replicas => Evening::Brokers,
-            Measure::Leaders | Measure::ShardTraffic(_) | Measure::ShardLeaders(_) => Evening::Leaders,
-            Measure::DirectoryBytes(_) => Evening::Directories,
+            Measure::Bytes | Measure::Traffic | Measure::Replicas => RebalanceKind::Brokers,
+            Measure::Leaders | Measure::ShardTraffic(_) | Measure::ShardLeaders(_) => RebalanceKind::Leaders,
+            Measure::DirectoryBytes(_) => RebalanceKind::Directories,
         }
     }
 }

@@ -22,7 +22,7 @@ pub struct Layout {
 pub struct Broker {
     pub id: i32,
     pub rack: Option<String>,
-    pub standing: Standing,
+    pub availability: Availability,
     /// It leads only the partitions that no other replica can lead.
     pub is_demoted: bool,
     /// 0 if it is unknown. The broker then counts as an average one.
@@ -34,13 +34,13 @@ pub struct Broker {
 
 /// Whether a broker can take replicas, from the best case to the worst.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Standing {
+pub enum Availability {
     #[default]
     Open,
     /// Some of its replicas are out of sync, so it takes only replicas that must leave another broker.
     Lagging,
     /// A move to it was cancelled recently.
-    Resting,
+    InCooldown,
     /// It has not reported its disks recently.
     Silent,
     /// It is fenced or stopping.
@@ -122,10 +122,10 @@ pub struct Partition {
     pub leader_racks: Vec<String>,
     /// The replication factor to which an internal topic should grow.
     pub wanted_replica_count: Option<usize>,
-    pub freedom: Freedom,
-    /// Why it is [`Freedom::Fixed`], if an operator should know.
-    pub hindrance: Option<Cause>,
-    pub rest: Rest,
+    pub mobility: Mobility,
+    /// Why it is [`Mobility::Fixed`], if an operator should know.
+    pub fixed_cause: Option<Cause>,
+    pub cooldown: Cooldown,
 }
 
 impl Partition {
@@ -137,7 +137,7 @@ impl Partition {
 
 /// Whether the plan may move a partition.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Freedom {
+pub enum Mobility {
     /// Its replicas may move to balance the cluster.
     #[default]
     Any,
@@ -149,12 +149,12 @@ pub enum Freedom {
 
 /// The limits that a partition's past puts on the plan. Healing and drains ignore them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub enum Rest {
+pub enum Cooldown {
     #[default]
     None,
-    /// These brokers have moved it between their log directories. It is copied for evenness only inside other brokers.
+    /// These brokers have moved it between their log directories. It is copied for rebalancing only inside other brokers.
     InBrokers(Vec<i32>),
-    /// The balancer has moved it, so it is not copied for evenness.
+    /// The balancer has moved it, so it is not copied for rebalancing.
     Moved,
     /// An operator has assigned or excluded it, so its replicas and their order stay.
     Pinned,
@@ -191,7 +191,7 @@ pub struct Move {
     pub to: Vec<i32>,
     /// Bytes that all new replicas must copy in total.
     pub bytes: u64,
-    /// The goal and the log directories, in a plan with [`crate::Upkeep`]. Inside a broker, `from` equals `to`.
+    /// The goal and the log directories, in a plan with [`crate::BalancerGoals`]. Inside a broker, `from` equals `to`.
     pub mark: Option<MoveMark>,
 }
 

@@ -26,8 +26,8 @@ mod steering;
 
 pub use api::*;
 pub use facts::{BrokerFacts, Facts, PartitionFacts, TopicFacts};
-pub use goal::{Evening, Goal, Imbalance, Measure, Phase, Scope, Upkeep};
-pub use layout::{Broker, Directory, FileSystem, Freedom, Layout, Move, Partition, Rest, Standing};
+pub use goal::{BalancerGoals, Goal, Imbalance, Measure, RebalanceKind, RebalancePhase, Scope};
+pub use layout::{Availability, Broker, Cooldown, Directory, FileSystem, Layout, Mobility, Move, Partition};
 pub use load::Load;
 pub use obstacle::{Cause, OBSTACLE_PARTITIONS_MAX, Obstacle};
 pub use plan::{Plan, PlanError, for_replicas, plan};

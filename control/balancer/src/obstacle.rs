@@ -43,12 +43,14 @@ pub enum Cause {
     NoBucket,
     /// A broker has not reported its load.
     NoReport,
-    /// The only possible targets are resting after a move that was cancelled.
-    TargetsRest,
+    /// The only possible targets are in a cooldown after a move that was cancelled.
+    #[serde(rename = "targets_rest")]
+    TargetsInCooldown,
     /// A broker is down, and `ringlog.balance.dead.ms` has not passed.
     NotDeadYet,
     /// A broker is down, stopping, or has started recently.
-    NotCalm,
+    #[serde(rename = "not_calm")]
+    NotStable,
     /// The controller has rejected a step several times in a row, or has not answered.
     Rejected,
 }
@@ -68,9 +70,9 @@ impl Cause {
             Cause::MixedRacks => "mixed_racks",
             Cause::NoBucket => "no_bucket",
             Cause::NoReport => "no_report",
-            Cause::TargetsRest => "targets_rest",
+            Cause::TargetsInCooldown => "targets_rest",
             Cause::NotDeadYet => "not_dead_yet",
-            Cause::NotCalm => "not_calm",
+            Cause::NotStable => "not_calm",
             Cause::Rejected => "rejected",
         }
     }
@@ -79,7 +81,11 @@ impl Cause {
     pub fn is_transient(self) -> bool {
         matches!(
             self,
-            Cause::OperatorMove | Cause::NoReport | Cause::TargetsRest | Cause::NotDeadYet | Cause::NotCalm
+            Cause::OperatorMove
+                | Cause::NoReport
+                | Cause::TargetsInCooldown
+                | Cause::NotDeadYet
+                | Cause::NotStable
         )
     }
 }
@@ -131,7 +137,7 @@ fn message(goal: BalanceGoal, cause: Cause, broker: Option<i32>) -> String {
         BalanceGoal::Disk => format!("A file system of {name} stays above ringlog.balance.disk.percent"),
         BalanceGoal::ReplicationFactor => "Internal topics cannot get more replicas".to_owned(),
         BalanceGoal::Racks => "Partitions cannot spread over more racks".to_owned(),
-        BalanceGoal::Leaders | BalanceGoal::Load => "The load is not being evened".to_owned(),
+        BalanceGoal::Leaders | BalanceGoal::Load => "The load is not being balanced".to_owned(),
     };
     let because = match cause {
         Cause::TooFewBrokers => {
@@ -158,11 +164,11 @@ fn message(goal: BalanceGoal, cause: Cause, broker: Option<i32>) -> String {
         Cause::NoReport => {
             "a broker has not reported its disks recently. If this lasts, check the connections between the brokers"
         }
-        Cause::TargetsRest => {
+        Cause::TargetsInCooldown => {
             "moves to the possible targets were cancelled. They are tried again after ringlog.balance.window.ms"
         }
-        Cause::NotCalm => {
-            "a broker is down, lags or has just started, or the balancer itself has. It continues by itself when the cluster is calm"
+        Cause::NotStable => {
+            "a broker is down, lags or has just started, or the balancer itself has. It continues by itself when the cluster is stable"
         }
         Cause::Rejected => "the controller keeps rejecting the steps. They are tried again",
         Cause::NotDeadYet => {
@@ -176,7 +182,7 @@ fn message(goal: BalanceGoal, cause: Cause, broker: Option<i32>) -> String {
         }
         Cause::HotPartition => {
             return format!(
-                "A partition on {name} is larger or busier than a broker's share, so no move can even the load. \
+                "A partition on {name} is larger or busier than a broker's share, so no move can balance the load. \
                  Spread its records over more partitions."
             );
         }

@@ -6,22 +6,22 @@
 //! 2. Replicas leave full file systems (`relief`).
 //! 3. Partitions get their number of replicas (`replication_factor`).
 //! 4. Replicas spread over racks (`racks`).
-//! 5. Leaders, bytes and traffic are evened over brokers, cores and log directories (`evening`).
+//! 5. Leaders, bytes and traffic are balanced over brokers, cores and log directories (`rebalancing`).
 //!
 //! The plan is the difference between the layout and the last draft, so all goals share one move of a partition. The same layout
 //! always gives the same plan.
 
+mod cost_model;
 mod directories;
 mod disks;
 mod draft;
 mod evacuation;
-mod evening;
 mod gauge;
 mod moves;
 mod racks;
+mod rebalancing;
 mod relief;
 mod replication_factor;
-mod scales;
 mod search;
 mod steps;
 mod targets;
@@ -29,7 +29,7 @@ mod targets;
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::draft::Draft;
-use crate::goal::{Evening, Goal, Imbalance, Scope};
+use crate::goal::{Goal, Imbalance, RebalanceKind, Scope};
 use crate::layout::{Layout, Move};
 use crate::load::Load;
 use crate::obstacle::Obstacle;
@@ -40,12 +40,12 @@ pub struct Plan {
     pub moves: Vec<Move>,
     pub before: BTreeMap<i32, Load>,
     pub after: BTreeMap<i32, Load>,
-    /// Only a plan with [`crate::Upkeep`] has obstacles, imbalances and evenings.
+    /// Only a plan with [`crate::BalancerGoals`] has obstacles, imbalances and rebalances.
     pub obstacles: Vec<Obstacle>,
     /// The imbalances that the required moves leave, each as a fraction of the share.
     pub imbalances: BTreeMap<Imbalance, f64>,
-    /// The evenings that have added steps.
-    pub evened: BTreeSet<Evening>,
+    /// The rebalances that have added steps.
+    pub rebalanced: BTreeSet<RebalanceKind>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -66,27 +66,27 @@ pub enum PlanError {
 }
 
 /// Plans the moves from `layout` to the goal. No partition gets fewer replicas unless the goal says so, nor fewer racks if this can
-/// be avoided. An empty plan means that there is nothing to do. With [`Goal::upkeep`] there is no error.
+/// be avoided. An empty plan means that there is nothing to do. With [`Goal::balancer_goals`] there is no error.
 pub fn plan(layout: &Layout, goal: &Goal) -> Result<Plan, PlanError> {
-    let Some(upkeep) = &goal.upkeep else {
+    let Some(balancer_goals) = &goal.balancer_goals else {
         return for_command(layout, goal);
     };
     let mut draft = Draft::new(layout, goal);
     draft.evacuate()?;
-    if upkeep.relieves {
-        draft.relieve(upkeep.disk_percent);
+    if balancer_goals.relieves {
+        draft.relieve(balancer_goals.disk_percent);
     }
-    if upkeep.repairs {
+    if balancer_goals.repairs {
         draft.grow_internal_topics();
-        draft.spread_over_racks(upkeep.rack_delay);
+        draft.spread_over_racks(balancer_goals.rack_delay);
     }
-    let (imbalances, evened) = match goal.scope {
-        Scope::Balance => draft.even(upkeep),
+    let (imbalances, rebalanced) = match goal.scope {
+        Scope::Balance => draft.rebalance(balancer_goals),
         Scope::Needed => Default::default(),
     };
     Ok(Plan {
         imbalances,
-        evened,
+        rebalanced,
         ..draft.into_plan()
     })
 }
@@ -101,7 +101,7 @@ fn for_command(layout: &Layout, goal: &Goal) -> Result<Plan, PlanError> {
     draft.add_replicas()?;
     if goal.scope == Scope::Balance {
         draft.spread_over_racks(None);
-        draft.descend(Evening::Brokers);
+        draft.descend(RebalanceKind::Brokers);
     }
     Ok(draft.into_plan())
 }

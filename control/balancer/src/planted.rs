@@ -6,7 +6,7 @@ types::planted_bugs! {
     OF_PLANNER {
         /// COPIES: a move leaves out the other replicas that are out of sync.
         ReplicaDropped,
-        /// RACKS: evening puts two replicas into one rack.
+        /// RACKS: rebalancing puts two replicas into one rack.
         RacksIgnored,
         /// CORDON: a cordoned log directory gets a replica.
         CordonIgnored,
@@ -18,21 +18,21 @@ types::planted_bugs! {
         MovesUnlimited,
         /// ENDS: a move whose lag does not shrink runs for ever.
         StalledMoveKept,
-        /// CALM: evening goes on while brokers restart.
-        CalmIgnored,
+        /// STABLE: rebalancing goes on while brokers restart.
+        RestartsIgnored,
         /// FRESH: a broker gets replicas although its report is old.
         OldReportTrusted,
-        /// REST: a partition that has just moved is moved again for evenness.
-        RestIgnored,
+        /// COOLDOWN: a partition that has just moved is moved again for rebalancing.
+        CooldownIgnored,
     }
 
     /// The scenario `balance` of clusters finds these, and so do the property tests.
     OF_CLUSTERS {
-        /// STORM: the replicas of a broker are replaced as soon as it is down.
+        /// OUTAGE: the replicas of a broker are replaced as soon as it is down.
         HealsBeforeDead,
-        /// STORM: replicas are replaced while many brokers are down.
-        HealsInStorm,
-        /// OPERATOR: a partition that an operator has assigned does not rest.
+        /// OUTAGE: replicas are replaced while many brokers are down.
+        HealsInMassOutage,
+        /// OPERATOR: a partition that an operator has assigned gets no cooldown.
         OperatorMoveUndone,
         /// ROOM: moves start and continue whatever the free space of their target.
         RoomIgnored,

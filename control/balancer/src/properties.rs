@@ -60,7 +60,7 @@ fn story() -> impl Strategy<Value = (u64, Vec<Event>)> {
         ChangeMode,
         ChangeController,
     ];
-    // No time, a part of a move, just the calm or the death, and all the moves after that.
+    // No time, a part of a move, just the window or the time until a broker is dead, and all the moves after that.
     let seconds = prop::sample::select(vec![0, 10, 100, 610, 610, 900]);
     let event = (prop::sample::select(kinds), any::<u64>(), seconds);
     (any::<u64>(), prop::collection::vec(event, 3..9))
@@ -192,7 +192,7 @@ proptest! {
         ..ProptestConfig::default()
     })]
 
-    /// Breaks in production: some order of faults and operators' actions makes the balancer harm the cluster, or never come to rest.
+    /// Breaks in production: some order of faults and operators' actions makes the balancer harm the cluster, or never settle.
     #[test]
     fn every_step_keeps_the_invariants(story in story()) {
         play(&story);
@@ -216,10 +216,10 @@ fn invariant_of(bug: Bug) -> &'static str {
         Bug::MovesUnlimited => "FEW",
         Bug::StalledMoveKept => "ENDS",
         Bug::OperatorMoveUndone => "OPERATOR",
-        Bug::CalmIgnored => "CALM",
-        Bug::HealsBeforeDead | Bug::HealsInStorm => "STORM",
+        Bug::RestartsIgnored => "STABLE",
+        Bug::HealsBeforeDead | Bug::HealsInMassOutage => "OUTAGE",
         Bug::OldReportTrusted => "FRESH",
-        Bug::RestIgnored => "REST",
+        Bug::CooldownIgnored => "COOLDOWN",
     }
 }
 

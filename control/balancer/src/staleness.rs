@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::assignment::Assignment;
-use crate::layout::{Freedom, Layout, Partition};
+use crate::layout::{Layout, Mobility, Partition};
 
 /// Why a move that names its origin is no longer the move that was planned.
 pub fn first_change(layout: &Layout, assignments: &[Assignment]) -> Option<String> {
@@ -15,7 +15,7 @@ pub fn first_change(layout: &Layout, assignments: &[Assignment]) -> Option<Strin
         let Some(now) = partitions.get(&(topic.as_str(), index)) else {
             return Some(format!("{topic}-{index} no longer exists"));
         };
-        if now.freedom == Freedom::Fixed {
+        if now.mobility == Mobility::Fixed {
             return Some(format!("{topic}-{index} is already moving"));
         }
         if now.replicas != *from {
@@ -38,11 +38,11 @@ mod tests {
     /// Breaks in production: a plan of an hour ago undoes the moves of a colleague, or fills a broker that is gone.
     #[test]
     fn a_plan_for_another_layout_is_refused() {
-        let partition = |index, freedom| Partition {
+        let partition = |index, mobility| Partition {
             topic: "t".to_owned(),
             index,
             replicas: vec![1],
-            freedom,
+            mobility,
             ..Partition::default()
         };
         let layout = Layout {
@@ -52,7 +52,7 @@ mod tests {
                     ..Broker::default()
                 })
                 .to_vec(),
-            partitions: vec![partition(0, Freedom::Any), partition(1, Freedom::Fixed)],
+            partitions: vec![partition(0, Mobility::Any), partition(1, Mobility::Fixed)],
         };
         for (partition, from, to, change) in [
             (0, Some(1), 2, None),

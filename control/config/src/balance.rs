@@ -59,7 +59,7 @@ pub enum BalanceGoal {
     Racks,
     /// Changes the leader, which copies nothing.
     Leaders,
-    /// Evens bytes and traffic.
+    /// Balances bytes and traffic.
     Load,
 }
 

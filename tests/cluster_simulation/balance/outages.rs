@@ -11,16 +11,16 @@ use reactor::sim::seeds::Violation;
 use types::BrokerId;
 
 use super::images::{self, id_of, index_of, is_replicated, numbers, replica_count};
-use super::settings::{DEAD, RESTING, SLOW, WINDOW};
+use super::settings::{COOLDOWN_TIME, DEAD, SLOW, WINDOW};
 use super::stage::{Outcome, STEP_MAX, Stage};
 use crate::access::TOPIC;
 use crate::cluster::LOG_DIRS;
-use crate::invariants::{CALM, RACKS};
+use crate::invariants::{RACKS, STABLE};
 
 /// A broker measures its free space at least so often, and then notices a missing directory.
 const NOTICE_MAX: Duration = Duration::from_secs(3);
 /// Long enough for the balancer to see an imbalance for a window, and to act.
-const EVENING_DELAY: Duration = Duration::from_secs(4);
+const REBALANCE_DELAY: Duration = Duration::from_secs(4);
 
 impl Stage<'_> {
     pub fn lose_one_broker(&mut self) -> Outcome {
@@ -140,10 +140,10 @@ impl Stage<'_> {
     }
 
     pub fn restart_in_turn(&mut self) -> Outcome {
-        // A cluster whose partitions rest may be uneven, and a new controller forgets the rests.
-        self.settle(EVENING_DELAY)?;
+        // A cluster whose partitions are in their cooldown may be uneven, and a new controller forgets the cooldowns.
+        self.settle(REBALANCE_DELAY)?;
         if !self.history.moves.is_empty() {
-            self.settle(RESTING + EVENING_DELAY)?;
+            self.settle(COOLDOWN_TIME + REBALANCE_DELAY)?;
         }
         let began = self.now();
         for broker in self.members() {
@@ -153,11 +153,11 @@ impl Stage<'_> {
             self.wait("all replicas are in sync", is_replicated)?;
             self.run_up_to(2 * WINDOW)?;
         }
-        self.run_for(EVENING_DELAY)?;
+        self.run_for(REBALANCE_DELAY)?;
         match self.history.moves_since(began).next() {
             None => Ok(()),
             Some(one) => Err(Violation {
-                invariant: CALM,
+                invariant: STABLE,
                 text: format!(
                     "expected no move in an even cluster, found {}",
                     self.history.describe_move(one)
@@ -197,7 +197,7 @@ impl Stage<'_> {
     pub fn stay_off(&mut self) -> Outcome {
         let victim = self.choose_busy()?;
         self.start_spare()?;
-        self.run_for(EVENING_DELAY)?;
+        self.run_for(REBALANCE_DELAY)?;
         self.lose(victim);
         self.run_for(DEAD)?;
         self.ask("the preview has steps", async |cluster: &client::Cluster| {

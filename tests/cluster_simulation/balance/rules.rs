@@ -12,8 +12,8 @@ use types::{BrokerId, DirectoryId, TopicIdPartition};
 
 use super::history::{History, Move};
 use super::images::{self, describe_partition, has_order, is_active, numbers, replica_count};
-use super::settings::{DEAD, RATE_NAME, REPLICATION_FACTOR, RESTING, SLOW};
-use crate::invariants::{CALM, COPIES, CORDON, FEW, OPERATOR, RACKS, REST, STORM};
+use super::settings::{COOLDOWN_TIME, DEAD, RATE_NAME, REPLICATION_FACTOR, SLOW};
+use crate::invariants::{COOLDOWN, COPIES, CORDON, FEW, OPERATOR, OUTAGE, RACKS, STABLE};
 
 /// A step may be planned from an image that was replaced so long before the controller writes the step.
 const STALENESS: Duration = Duration::from_millis(500);
@@ -28,7 +28,7 @@ pub struct Rules {
     /// The operator's last reassignment.
     pub assignment: Option<Assignment>,
     /// A controller that has lost its session for a moment starts a new balancer in the same epoch.
-    pub may_forget_rests: bool,
+    pub may_forget_cooldowns: bool,
 }
 
 pub struct Assignment {
@@ -121,8 +121,8 @@ impl Rules {
             BalanceGoal::Decommission => require(is_ordered, OPERATOR, "a decommissioned replica")?,
             BalanceGoal::Heal if !is_ordered => check_healing(history, old)?,
             BalanceGoal::Racks | BalanceGoal::Leaders | BalanceGoal::Load => {
-                let is_restless = history.has_held(STALENESS, Duration::ZERO, |image| down_count(image) > 0);
-                require(!is_restless, CALM, "no such move while a broker is down")?;
+                let is_unstable = history.has_held(STALENESS, Duration::ZERO, |image| down_count(image) > 0);
+                require(!is_unstable, STABLE, "no such move while a broker is down")?;
             }
             BalanceGoal::Heal | BalanceGoal::Disk | BalanceGoal::ReplicationFactor => {}
         }
@@ -144,25 +144,25 @@ impl Rules {
             RACKS,
             "as many racks as before",
         )?;
-        self.check_rests(history, one, old)
+        self.check_cooldowns(history, one, old)
     }
 
-    /// Rests are in the memory of one balancer.
-    fn check_rests(&self, history: &History, one: &Move, old: &PartitionImage) -> Verdict {
+    /// Cooldowns are in the memory of one balancer.
+    fn check_cooldowns(&self, history: &History, one: &Move, old: &PartitionImage) -> Verdict {
         let epoch = history.image().position().epoch;
-        let is_resting_since = |time: Instant| {
+        let is_in_cooldown_since = |time: Instant| {
             let age = one.began.saturating_since(time);
             let has_run = |image: &ClusterImage| {
                 image.position().epoch == epoch && images::mode(image) != BalanceMode::Off
             };
-            !self.may_forget_rests
-                && age + STALENESS < RESTING
+            !self.may_forget_cooldowns
+                && age + STALENESS < COOLDOWN_TIME
                 && history.has_held(age, Duration::ZERO, has_run)
         };
         let is_assigned = self
             .assigned(one.key, old)
-            .is_some_and(|assignment| is_resting_since(assignment.asked_at));
-        require(!is_assigned, OPERATOR, "that the operator's assignment rests")?;
+            .is_some_and(|assignment| is_in_cooldown_since(assignment.asked_at));
+        require(!is_assigned, OPERATOR, "that the operator's assignment stays")?;
         let has_finished = |earlier: &Move| {
             let added = earlier.added();
             !added.is_empty() && added.iter().all(|id| old.replicas.contains(id))
@@ -170,11 +170,11 @@ impl Rules {
         let mut of_partition = history.moves.iter().rev().filter(|other| other.key == one.key);
         let has_moved = of_partition
             .nth(1)
-            .is_some_and(|last| has_finished(last) && is_resting_since(last.began));
-        let is_evening = one.mark.goal == BalanceGoal::Load;
+            .is_some_and(|last| has_finished(last) && is_in_cooldown_since(last.began));
+        let is_rebalancing = one.mark.goal == BalanceGoal::Load;
         require(
-            !(is_evening && has_moved),
-            REST,
+            !(is_rebalancing && has_moved),
+            COOLDOWN,
             "no second move within 36 windows",
         )
     }
@@ -224,10 +224,10 @@ fn check_healing(history: &History, old: &PartitionImage) -> Verdict {
             && history.time_held(DEAD / 6 + STALENESS, is_down) >= DEAD - 2 * STALENESS
     };
     let expected = format!("a replica that this controller has seen down for {DEAD:?}");
-    require(old.replicas.iter().any(is_dead), STORM, &expected)?;
-    let is_stormy = history.has_held(STALENESS, Duration::ZERO, is_storm);
+    require(old.replicas.iter().any(is_dead), OUTAGE, &expected)?;
+    let had_mass_outage = history.has_held(STALENESS, Duration::ZERO, is_mass_outage);
     let expected = "no healing while a rack or more than a third of the brokers is down";
-    require(!is_stormy, STORM, expected)
+    require(!had_mass_outage, OUTAGE, expected)
 }
 
 /// Whether the broker is down, or has replicas in a failed log directory.
@@ -246,7 +246,7 @@ fn down_count(image: &ClusterImage) -> usize {
     image.brokers().keys().filter(|id| is_down(image, **id)).count()
 }
 
-fn is_storm(image: &ClusterImage) -> bool {
+fn is_mass_outage(image: &ClusterImage) -> bool {
     let brokers = Vec::from_iter(image.brokers().keys().copied());
     let is_rack_down = |rack: &str| {
         let mut members = brokers.clone();

@@ -14,8 +14,8 @@ pub const PROPERTIES: &[&str] = &[
 ];
 pub const WINDOW: Duration = Duration::from_secs(1);
 pub const DEAD: Duration = Duration::from_secs(5);
-/// A moved partition rests for 36 windows.
-pub const RESTING: Duration = Duration::from_secs(36);
+/// A moved partition has a cooldown of 36 windows.
+pub const COOLDOWN_TIME: Duration = Duration::from_secs(36);
 
 pub const REPLICATION_FACTOR: usize = 3;
 pub const PARTITIONS: usize = 12;

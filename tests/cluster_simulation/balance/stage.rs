@@ -17,7 +17,7 @@ use crate::invariants::ENDS;
 use crate::reader::Reader;
 use crate::{replicas, steps};
 
-/// Each goal must be reached within this time. It includes the rest of partitions that an earlier episode has moved.
+/// Each goal must be reached within this time. It includes the cooldown of partitions that an earlier episode has moved.
 pub const STEP_MAX: Duration = Duration::from_secs(60);
 pub const TICK: Duration = Duration::from_millis(100);
 const LAST_READER: u32 = 1_000;

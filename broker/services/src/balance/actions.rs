@@ -8,9 +8,9 @@ use node::audit::BalancerEvent;
 use shard::{Shard, ShardId};
 use types::{BrokerId, ErrorCode, PartitionEpoch, PartitionId, TopicIdPartition};
 
-use super::board::StepOutcome;
 use super::host::Host;
-use super::news::News;
+use super::metrics::StepOutcome;
+use super::progress_log::ProgressLog;
 use super::term::Term;
 
 /// Steps in one command. Their records fit into one write of any metadata store, and their audit events take a shard about a
@@ -18,7 +18,7 @@ use super::term::Term;
 const STEPS_MAX: usize = 128;
 
 /// Resolves when all shards of this broker have the accepted changes.
-pub async fn carry_out(host: &Host, term: &Term, news: &mut News, actions: &[Action]) {
+pub async fn carry_out(host: &Host, term: &Term, progress_log: &mut ProgressLog, actions: &[Action]) {
     for (batch, command) in commands(actions) {
         let answer = host.command(term.epoch, command).await;
         let mut events = Vec::new();
@@ -29,7 +29,7 @@ pub async fn carry_out(host: &Host, term: &Term, news: &mut News, actions: &[Act
                 Err(error) => Some(error),
             };
             match (refusal, step_of(action)) {
-                (None, _) => events.extend(accepted(host, news, action)),
+                (None, _) => events.extend(accepted(host, progress_log, action)),
                 (Some(error), Some(step)) => {
                     term.balancer.add_refusal(key_of(step), error.to_string());
                     refusals.push(error);
@@ -77,16 +77,16 @@ fn commands(actions: &[Action]) -> impl Iterator<Item = (&[Action], BalanceComma
 }
 
 /// Counts an action that the controller has carried out, and returns its event.
-fn accepted(host: &Host, news: &mut News, action: &Action) -> Option<BalancerEvent> {
+fn accepted(host: &Host, progress_log: &mut ProgressLog, action: &Action) -> Option<BalancerEvent> {
     match action {
         Action::Start(step) => {
-            host.board.count(step.mark.goal, StepOutcome::Started);
-            news.started(key_of(step), &step.mark);
+            host.metrics.count(step.mark.goal, StepOutcome::Started);
+            progress_log.started(key_of(step), &step.mark);
             Some(BalancerEvent::StepStarted(step.status.clone()))
         }
         Action::Cancel { step, reason } => {
-            host.board.count(step.mark.goal, StepOutcome::Cancelled);
-            news.cancelled(key_of(step));
+            host.metrics.count(step.mark.goal, StepOutcome::Cancelled);
+            progress_log.cancelled(key_of(step));
             Some(BalancerEvent::StepCancelled {
                 step: step.status.clone(),
                 reason: reason.clone(),

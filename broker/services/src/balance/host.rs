@@ -14,8 +14,8 @@ use reactor::sync::Budget;
 use shard::Router;
 use types::{ControllerEpoch, ErrorCode, Refusal};
 
-use super::board::Board;
 use super::forwarding;
+use super::metrics::BalancerMetrics;
 use super::term::Term;
 use crate::Broker;
 use crate::local::{self, KeptClient};
@@ -26,7 +26,7 @@ pub const CONTROLLER_POLL: Duration = Duration::from_millis(500);
 pub struct Host {
     pub node: Arc<Node>,
     pub main: Rc<Router>,
-    pub board: Arc<Board>,
+    pub metrics: Arc<BalancerMetrics>,
     /// The latest term, until its task ends.
     pub term: RefCell<Option<Rc<Term>>>,
     /// One slot. A decommission holds it from its check until the image has the order, so that the next check sees that order.
@@ -40,11 +40,11 @@ pub struct Host {
 }
 
 impl Host {
-    pub fn new(broker: &Broker<'_>, board: Arc<Board>) -> Host {
+    pub fn new(broker: &Broker<'_>, metrics: Arc<BalancerMetrics>) -> Host {
         Host {
             node: broker.node.clone(),
             main: broker.main.clone(),
-            board,
+            metrics,
             term: RefCell::default(),
             orders: Budget::new(1),
             previews: Budget::new(1),

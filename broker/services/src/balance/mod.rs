@@ -8,17 +8,17 @@
 //! | `report` | main thread and shards | describes this broker's disks and replicas |
 //! | `term` | main thread of the controller's broker | decides when rounds and turns take place |
 //! | `round`, `actions` | the same | collects the reports of all brokers; sends a turn's actions to the controller |
-//! | `board`, `news` | the same | metrics; log lines about finished moves and new obstacles |
+//! | `metrics`, `progress_log` | the same | metrics; log lines about finished moves and new obstacles |
 //! | `background`, `facts` | helper thread | calls the rules with the facts of an image |
 
 mod actions;
 mod background;
-mod board;
 mod decommission;
 mod facts;
 mod forwarding;
 mod host;
-mod news;
+mod metrics;
+mod progress_log;
 mod report;
 mod requests;
 mod round;

@@ -12,9 +12,9 @@ use node::metrics::Snapshot;
 use reactor::mailbox;
 use reactor::sync::lock;
 
-use super::board::Board;
 use super::facts::has_work;
 use super::host::{CONTROLLER_POLL, Host};
+use super::metrics::BalancerMetrics;
 use super::requests;
 use super::term::Term;
 use crate::{Broker, Ready, Service, local};
@@ -24,7 +24,7 @@ const DEBOUNCE: Duration = Duration::from_millis(100);
 
 pub struct Balancing {
     config: Arc<BrokerConfig>,
-    board: Arc<Board>,
+    metrics: Arc<BalancerMetrics>,
     /// Tells the main thread of a new image. `None` before the start.
     images: Mutex<Option<mailbox::Sender<()>>>,
     /// Whether the previous image had work for the balancer.
@@ -35,7 +35,7 @@ impl Balancing {
     pub fn boxed(node: &Node) -> Box<dyn Service> {
         Box::new(Balancing {
             config: node.config.clone(),
-            board: Arc::default(),
+            metrics: Arc::default(),
             images: Mutex::default(),
             had_work: AtomicBool::default(),
         })
@@ -44,7 +44,7 @@ impl Balancing {
 
 impl Service for Balancing {
     fn start(&self, broker: &Broker<'_>) -> Ready {
-        let host = Rc::new(Host::new(broker, self.board.clone()));
+        let host = Rc::new(Host::new(broker, self.metrics.clone()));
         let (sender, images) = mailbox::channel(1);
         *lock(&self.images) = Some(sender);
         reactor::spawn(supervise(host.clone(), images)).detach();
@@ -64,7 +64,7 @@ impl Service for Balancing {
     }
 
     fn collect(&self, out: &mut Snapshot) {
-        self.board.collect(out);
+        self.metrics.collect(out);
     }
 }
 

@@ -15,7 +15,7 @@ use super::actions;
 use super::background::BackgroundBalancer;
 use super::facts::has_work;
 use super::host::Host;
-use super::news::News;
+use super::progress_log::ProgressLog;
 use super::round::{ROUND_TIMEOUT, round};
 use crate::local;
 
@@ -65,7 +65,7 @@ impl Term {
             turned: Notify::new(),
         });
         host.term.replace(Some(term.clone()));
-        let running = Running {
+        let running = TermTask {
             host: host.clone(),
             term: term.clone(),
         };
@@ -101,12 +101,12 @@ impl Term {
 }
 
 /// The task of a term. Its end frees the place for the next term, also after a panic.
-struct Running {
+struct TermTask {
     host: Rc<Host>,
     term: Rc<Term>,
 }
 
-impl Running {
+impl TermTask {
     async fn run(self) {
         let epoch = self.term.epoch.0;
         tracing::info!(epoch, "balancer: running on this broker");
@@ -132,8 +132,8 @@ impl Running {
     }
 
     async fn turns(&self) {
-        let mut news = News::default();
-        while let Some(next) = self.turn(&mut news).await {
+        let mut progress_log = ProgressLog::default();
+        while let Some(next) = self.turn(&mut progress_log).await {
             reactor::sleep(next.pause).await;
             let due = self.term.due.notified();
             match next.timeout {
@@ -146,14 +146,14 @@ impl Running {
     }
 
     /// `None`: the term has ended.
-    async fn turn(&self, news: &mut News) -> Option<Schedule> {
+    async fn turn(&self, progress_log: &mut ProgressLog) -> Option<Schedule> {
         let (host, term) = (&self.host, &self.term);
         let access = term.balancer.access().await;
         let mut image = local::image(&host.main).await?;
         if !term.is_current(host) {
             return None;
         }
-        news.follow_moves(&image);
+        progress_log.follow_moves(&image);
         if !has_work(&host.node.config, &image) {
             return None;
         }
@@ -165,7 +165,7 @@ impl Running {
         let (actions, report_interval) = planning.await;
         let took = reactor::now().saturating_since(began);
         if !actions.is_empty() {
-            actions::carry_out(host, term, news, &actions).await;
+            actions::carry_out(host, term, progress_log, &actions).await;
             // With the earlier image, a step that has just started would be neither planned nor running.
             image = local::image(&host.main).await?;
         }
@@ -173,8 +173,8 @@ impl Running {
         if !term.is_current(host) {
             return None;
         }
-        news.follow_obstacles(&status.obstacles);
-        host.board.show(&status);
+        progress_log.follow_obstacles(&status.obstacles);
+        host.metrics.show(&status);
         term.offset.set(Some(offset));
         term.report_interval.set(report_interval);
         term.turned.notify_waiters();
@@ -185,11 +185,11 @@ impl Running {
     }
 }
 
-impl Drop for Running {
+impl Drop for TermTask {
     fn drop(&mut self) {
         let mut latest = self.host.term.borrow_mut();
         if latest.take_if(|latest| Rc::ptr_eq(latest, &self.term)).is_some() {
-            self.host.board.hide();
+            self.host.metrics.hide();
         }
     }
 }

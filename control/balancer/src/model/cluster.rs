@@ -7,7 +7,7 @@ use config::BalanceMode;
 use types::DirectoryId;
 use uuid::Uuid;
 
-use super::invariants::Witness;
+use super::invariants::EventTimes;
 use crate::{Action, Balancer, BrokerFacts, Facts, PartitionFacts, Step, TopicFacts};
 
 pub const MB: u64 = 1_000_000;
@@ -30,11 +30,11 @@ pub struct Cluster {
     pub born: Duration,
     /// The time between rounds while no move runs. The balancer's own would make days take long.
     pub idle_tick: Duration,
-    /// The time between looks at the moves, if they should end between two rounds, too.
+    /// The time between checks of the moves, if they should end between two rounds, too.
     pub copy_tick: Option<Duration>,
     pub started: Vec<Step>,
     pub cancelled: Vec<(Step, String)>,
-    pub(super) witness: Witness,
+    pub(super) event_times: EventTimes,
 }
 
 /// Retention keeps the size steady.
@@ -123,7 +123,7 @@ impl Cluster {
         capacities
             .iter()
             .for_each(|capacity| self.add_disk(id, *capacity));
-        self.witness.changed_at.insert(id, self.now);
+        self.event_times.changed_at.insert(id, self.now);
     }
 
     pub fn add_disk(&mut self, broker: i32, capacity_bytes: u64) {
@@ -210,9 +210,9 @@ impl Cluster {
     pub fn kill(&mut self, id: i32) {
         if self.is_up(id) {
             self.broker(id).is_fenced = true;
-            let started = self.witness.changed_at.insert(id, self.now);
+            let started = self.event_times.changed_at.insert(id, self.now);
             if started.is_some_and(|at| self.now - at >= self.facts.settings.dead / 6) {
-                self.witness.absences.remove(&id);
+                self.event_times.absences.remove(&id);
             }
             self.elect_leaders();
             self.turns();
@@ -226,9 +226,9 @@ impl Cluster {
             for replica in self.logs.values_mut().filter_map(|log| log.replicas.get_mut(&id)) {
                 (replica.bytes_in, replica.bytes_out) = (0, 0);
             }
-            let killed = self.witness.changed_at.insert(id, self.now);
+            let killed = self.event_times.changed_at.insert(id, self.now);
             let absence = killed.map_or(Duration::ZERO, |at| self.age(at));
-            *self.witness.absences.entry(id).or_default() += absence;
+            *self.event_times.absences.entry(id).or_default() += absence;
             self.turns();
         }
     }
@@ -237,7 +237,7 @@ impl Cluster {
         self.broker(broker)
             .directories
             .retain(|id| *id != directory(broker, position));
-        self.witness
+        self.event_times
             .failed_at
             .entry(directory(broker, position))
             .or_insert(self.now);
@@ -246,7 +246,7 @@ impl Cluster {
 
     pub fn change_controller(&mut self) {
         (self.balancer, self.born) = (Balancer::default(), self.now);
-        self.witness.forget();
+        self.event_times.forget();
         self.round();
     }
 
@@ -271,7 +271,7 @@ impl Cluster {
         self.now - began
     }
 
-    /// Runs until no step has started or run for one and a half windows, in which any imbalance would have begun an evening.
+    /// Runs until no step has started or run for one and a half windows, in which any imbalance would have begun a rebalance.
     pub fn settle(&mut self) {
         let (began, mut quiet_since) = (self.now, self.now);
         while self.now - quiet_since < WINDOW * 3 / 2 {
@@ -317,7 +317,7 @@ impl Cluster {
             if self.is_up(id) && !self.machines[&id].is_mute {
                 let report = self.report(id);
                 self.balancer.handle_report(self.now - self.born, id, report);
-                self.witness_report(id);
+                self.record_report(id);
             }
         }
         self.turns();

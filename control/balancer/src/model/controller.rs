@@ -81,7 +81,7 @@ impl Cluster {
             .collect();
         self.begin_reassignment(at, target, &added);
         self.finish_reassignment(at);
-        self.witness.assigned_at.insert(at, self.now);
+        self.event_times.assigned_at.insert(at, self.now);
         self.turns();
     }
 
@@ -146,7 +146,7 @@ impl Cluster {
             && added_count >= in_sync(&partition.removing)
         {
             if partition.mark.is_some() {
-                self.witness.moved_at.insert(at, self.now);
+                self.event_times.moved_at.insert(at, self.now);
             }
             self.remove(at, &self.partition(at).removing.clone());
         }
@@ -217,7 +217,7 @@ impl Cluster {
 
     fn end_mark(&mut self, at: At) {
         self.facts.has_ended_marks |= self.facts.topics[at.0].partitions[at.1].mark.take().is_some();
-        self.witness.stalled_since.remove(&at);
+        self.event_times.stalled_since.remove(&at);
     }
 
     /// The first in-sync replica of the best rack leads.

@@ -12,7 +12,7 @@ use crate::Step;
 
 /// The true times of events.
 #[derive(Default)]
-pub(super) struct Witness {
+pub(super) struct EventTimes {
     /// When each broker was last fenced or unfenced.
     pub changed_at: BTreeMap<i32, Duration>,
     /// The sum of each broker's earlier absences, between which it has returned only briefly.
@@ -26,13 +26,13 @@ pub(super) struct Witness {
     reported_foreign: BTreeMap<DirectoryId, u64>,
 }
 
-impl Witness {
+impl EventTimes {
     /// A new balancer cannot know these.
     pub fn forget(&mut self) {
-        *self = Witness {
+        *self = EventTimes {
             changed_at: std::mem::take(&mut self.changed_at),
             failed_at: std::mem::take(&mut self.failed_at),
-            ..Witness::default()
+            ..EventTimes::default()
         };
     }
 }
@@ -49,10 +49,10 @@ pub(super) fn targets(mark: &MoveMark) -> Vec<(i32, DirectoryId)> {
 }
 
 impl Cluster {
-    pub(super) fn witness_report(&mut self, broker: i32) {
-        self.witness.reported_at.insert(broker, self.now);
+    pub(super) fn record_report(&mut self, broker: i32) {
+        self.event_times.reported_at.insert(broker, self.now);
         let disks = self.machines[&broker].disks.iter();
-        self.witness
+        self.event_times
             .reported_foreign
             .extend(disks.map(|disk| (disk.id, disk.foreign_bytes)));
     }
@@ -77,16 +77,16 @@ impl Cluster {
         );
         assert!(partition.leader.is_some(), "COPIES: no leader: {step:?}");
         let is_required = matches!(goal, BalanceGoal::Heal | BalanceGoal::Decommission);
-        let is_resting = |times: &BTreeMap<At, Duration>| {
+        let is_in_cooldown = |times: &BTreeMap<At, Duration>| {
             times
                 .get(&at)
                 .is_some_and(|at| self.age(*at) < settings.window * 36)
         };
-        let is_pinned = is_resting(&self.witness.assigned_at) || self.facts.topics[at.0].is_excluded;
+        let is_pinned = is_in_cooldown(&self.event_times.assigned_at) || self.facts.topics[at.0].is_excluded;
         assert!(is_required || !is_pinned, "OPERATOR: {step:?}");
         assert!(
-            goal != BalanceGoal::Load || !is_resting(&self.witness.moved_at),
-            "REST: {step:?}"
+            goal != BalanceGoal::Load || !is_in_cooldown(&self.event_times.moved_at),
+            "COOLDOWN: {step:?}"
         );
         self.check_replicas(step, is_required);
         targets(&step.mark)
@@ -98,16 +98,16 @@ impl Cluster {
         }
         if goal >= BalanceGoal::Racks {
             for broker in &self.facts.brokers {
-                let age = self.age(self.witness.changed_at[&broker.id]);
+                let age = self.age(self.event_times.changed_at[&broker.id]);
                 let is_gone = self.facts.is_leaving(broker.id)
                     || (age + self.earlier_absences(broker.id) >= settings.dead
                         && self.replica_count(broker.id) == 0);
-                let is_calm = if broker.is_fenced {
+                let is_stable = if broker.is_fenced {
                     is_gone
                 } else {
                     age >= settings.window
                 };
-                assert!(is_calm, "CALM: broker {}: {step:?}", broker.id);
+                assert!(is_stable, "STABLE: broker {}: {step:?}", broker.id);
             }
         }
     }
@@ -165,7 +165,7 @@ impl Cluster {
             "CORDON: {step:?}"
         );
         let is_fresh = self
-            .witness
+            .event_times
             .reported_at
             .get(&id)
             .is_some_and(|at| self.age(*at) <= Duration::from_secs(90));
@@ -185,7 +185,7 @@ impl Cluster {
     /// With all bytes on their way, and the foreign bytes that the balancer can know.
     fn peak_percent(&self, broker: i32, directory: DirectoryId, more_bytes: u64) -> f64 {
         let (disk, (_, peak)) = (self.disk(directory), self.usage(broker)[&directory]);
-        let known = peak - disk.foreign_bytes + self.witness.reported_foreign[&directory];
+        let known = peak - disk.foreign_bytes + self.event_times.reported_foreign[&directory];
         100.0 * (known + more_bytes) as f64 / disk.capacity_bytes as f64
     }
 
@@ -210,22 +210,22 @@ impl Cluster {
                     ]),
                 }
             }
-            for (lane, is_large) in &own {
-                let (all, large) = counts.entry(*lane).or_default();
+            for (pool, is_large) in &own {
+                let (all, large) = counts.entry(*pool).or_default();
                 (*all, *large) = (*all + 1, *large + usize::from(*is_large));
             }
         }
-        for (lane, is_large) in own {
-            let (all, large) = counts[&lane];
+        for (pool, is_large) in own {
+            let (all, large) = counts[&pool];
             assert!(
-                all <= 64 && (!is_large || large <= lane.1),
-                "FEW: {large} of {all} moves on {lane:?}: {step:?}"
+                all <= 64 && (!is_large || large <= pool.1),
+                "FEW: {large} of {all} moves on {pool:?}: {step:?}"
             );
         }
     }
 
     fn earlier_absences(&self, id: i32) -> Duration {
-        let absences = self.witness.absences.get(&id).filter(|_| !self.is_up(id));
+        let absences = self.event_times.absences.get(&id).filter(|_| !self.is_up(id));
         absences.copied().unwrap_or_default()
     }
 
@@ -233,9 +233,9 @@ impl Cluster {
         let mut places = self.partition(at_of(step)).places();
         let is_dead = places.any(|(id, directory)| {
             let since = if self.is_up(id) {
-                self.witness.failed_at.get(&directory)
+                self.event_times.failed_at.get(&directory)
             } else {
-                self.witness.changed_at.get(&id)
+                self.event_times.changed_at.get(&id)
             };
             let is_replaced = !step.status.to.contains(&id) || step.status.directory.is_some();
             is_replaced
@@ -243,7 +243,7 @@ impl Cluster {
                     self.age(*since) + self.earlier_absences(id) >= self.facts.settings.dead
                 })
         });
-        assert!(is_dead, "STORM: no replica is dead: {step:?}");
+        assert!(is_dead, "OUTAGE: no replica is dead: {step:?}");
         let counts =
             |id: &i32| self.is_up(*id) || (self.replica_count(*id) > 0 && !self.facts.is_leaving(*id));
         let counted: Vec<i32> = self
@@ -256,7 +256,7 @@ impl Cluster {
         let down_count = counted.iter().filter(|id| !self.is_up(**id)).count();
         assert!(
             down_count * 3 <= counted.len(),
-            "STORM: {down_count} of {counted:?} are down: {step:?}"
+            "OUTAGE: {down_count} of {counted:?} are down: {step:?}"
         );
     }
 
@@ -272,16 +272,16 @@ impl Cluster {
                 "ENDS: the mode does not allow {mark:?}"
             );
             let is_stalled = !self.is_copying(&mark) || self.partition(at).leader.is_none();
-            let since = *self.witness.stalled_since.entry(at).or_insert(self.now);
+            let since = *self.event_times.stalled_since.entry(at).or_insert(self.now);
             if !is_stalled {
-                self.witness.stalled_since.remove(&at);
+                self.event_times.stalled_since.remove(&at);
             }
             assert!(
                 self.now - since <= settings.window * 2,
                 "ENDS: {at:?} does not progress: {mark:?}"
             );
             for (id, directory) in targets(&mark) {
-                let is_known = self.witness.reported_at.get(&id) == Some(&self.now)
+                let is_known = self.event_times.reported_at.get(&id) == Some(&self.now)
                     && !matches!(mark.change, BalanceChange::Recreate(_));
                 let percent_max = (f64::from(settings.disk_percent) + 100.0) / 2.0;
                 assert!(

@@ -35,7 +35,7 @@ impl Cluster {
         self.elect_returned_replicas();
         let transfers = self.transfers();
         // Transfers share the rate into their broker, out of their source, or inside their broker.
-        let lanes = |one: &Transfer| {
+        let pools = |one: &Transfer| {
             if one.broker == one.source {
                 [(one.broker, 2), (one.broker, 3)]
             } else {
@@ -45,10 +45,10 @@ impl Cluster {
         let mut counts = BTreeMap::new();
         transfers
             .iter()
-            .flat_map(lanes)
-            .for_each(|lane| *counts.entry(lane).or_insert(0) += 1);
+            .flat_map(pools)
+            .for_each(|pool| *counts.entry(pool).or_insert(0) += 1);
         for transfer in &transfers {
-            let sharing: u64 = lanes(transfer).iter().map(|lane| counts[lane]).max().unwrap();
+            let sharing: u64 = pools(transfer).iter().map(|pool| counts[pool]).max().unwrap();
             self.copy(
                 transfer,
                 (self.facts.settings.bytes_per_second as f64 * seconds) as u64 / sharing,

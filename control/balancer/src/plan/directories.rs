@@ -1,13 +1,13 @@
-//! Evens the bytes over the log directories of each broker, in proportion to their sizes.
+//! Balances the bytes over the log directories of each broker, in proportion to their sizes.
 
 use std::cmp::Reverse;
 
 use config::BalanceGoal;
 
+use super::cost_model::{BYTES, SCALES_MIN};
 use super::draft::{Draft, Slot};
 use super::gauge::Gauge;
-use super::scales::{BYTES, SCALES_MIN};
-use crate::layout::{Freedom, Rest, Standing};
+use crate::layout::{Availability, Cooldown, Mobility};
 
 const GOAL: BalanceGoal = BalanceGoal::Load;
 
@@ -36,7 +36,7 @@ impl Draft<'_> {
 
     /// Offers each replica of these brokers once, the largest first, so that few moves suffice and the small ones make the last
     /// adjustments.
-    pub fn even_directories(&mut self, hosts: &[usize]) {
+    pub fn rebalance_directories(&mut self, hosts: &[usize]) {
         for host in hosts.iter().copied() {
             let is_movable =
                 |at: &usize| self.position_of(*at, host).is_some() && self.may_move_inside(*at, host);
@@ -52,13 +52,16 @@ impl Draft<'_> {
 
     fn may_move_inside(&self, at: usize, host: usize) -> bool {
         let (partition, host) = (self.partition(at), &self.hosts[host]);
-        let has_rested = match &partition.rest {
-            Rest::None => true,
-            Rest::InBrokers(brokers) => !brokers.contains(&host.id),
-            Rest::Moved | Rest::Pinned => false,
+        let has_cooled_down = match &partition.cooldown {
+            Cooldown::None => true,
+            Cooldown::InBrokers(brokers) => !brokers.contains(&host.id),
+            Cooldown::Moved | Cooldown::Pinned => false,
         };
         let is_untouched = self.goals[at].is_none() && !self.is_reassigned(at);
-        has_rested && is_untouched && partition.freedom == Freedom::Any && host.standing == Standing::Open
+        has_cooled_down
+            && is_untouched
+            && partition.mobility == Mobility::Any
+            && host.availability == Availability::Open
     }
 
     fn with_better_directory(&self, at: usize, host: usize) -> Option<Vec<Slot>> {

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use config::BalanceGoal;
 
+use super::cost_model::CostModel;
 use super::disks::Disks;
-use super::scales::Scales;
 use crate::goal::Goal;
-use crate::layout::{Broker, Layout, Partition, Standing};
+use crate::layout::{Availability, Broker, Layout, Partition};
 use crate::obstacle::{Cause, Obstacles};
 
 pub(super) struct Draft<'a> {
@@ -20,9 +20,9 @@ pub(super) struct Draft<'a> {
     pub homes: Vec<Vec<Slot>>,
     /// The planned replicas of each partition, the preferred leader first. Only `assign` changes them.
     pub slots: Vec<Vec<Slot>>,
-    /// For each partition, the first goal that has changed it, unless that was an evening.
+    /// For each partition, the first goal that has changed it, unless that was a rebalance.
     pub goals: Vec<Option<BalanceGoal>>,
-    pub scales: Scales,
+    pub cost_model: CostModel,
     pub disks: Disks,
     pub obstacles: Obstacles,
 }
@@ -33,7 +33,7 @@ pub(super) struct Host<'a> {
     pub listed: Option<&'a Broker>,
     /// Equal for brokers of one rack.
     pub rack: Option<usize>,
-    pub standing: Standing,
+    pub availability: Availability,
     pub is_drained: bool,
     pub is_demoted: bool,
 }
@@ -41,7 +41,7 @@ pub(super) struct Host<'a> {
 impl Host<'_> {
     /// Whether it may get replicas, now or later.
     pub fn is_member(&self) -> bool {
-        !self.is_drained && self.standing < Standing::Cordoned
+        !self.is_drained && self.availability < Availability::Cordoned
     }
 
     /// Whether it has a share of the load. A demoted broker has none, or it would get followers to make up for the traffic of leaders.
@@ -71,7 +71,7 @@ impl<'a> Draft<'a> {
             homes: Vec::new(),
             slots: Vec::new(),
             goals: vec![None; layout.partitions.len()],
-            scales: Scales::default(),
+            cost_model: CostModel::default(),
             obstacles: Obstacles::default(),
         };
         draft.homes = layout.partitions.iter().map(|one| draft.home_of(one)).collect();
@@ -117,14 +117,14 @@ impl<'a> Draft<'a> {
 
     /// Computes the shares anew, after the sum of the load has changed.
     pub fn reweigh(&mut self) {
-        self.scales = Scales::new(self);
+        self.cost_model = CostModel::new(self);
     }
 
     /// Returns the earlier slots.
     pub fn assign(&mut self, at: usize, slots: Vec<Slot>) -> Vec<Slot> {
         let partition = self.partition(at);
         let earlier = std::mem::replace(&mut self.slots[at], slots);
-        self.scales.replace(at, partition, &earlier, &self.slots[at]);
+        self.cost_model.replace(at, partition, &earlier, &self.slots[at]);
         self.disks
             .replace(partition, &self.homes[at], &earlier, &self.slots[at]);
         earlier
@@ -207,7 +207,7 @@ impl<'a> Draft<'a> {
     }
 
     pub fn block(&mut self, at: usize, goal: BalanceGoal, cause: Cause, host: Option<usize>) {
-        if self.goal.upkeep.is_some() {
+        if self.goal.balancer_goals.is_some() {
             let (partition, broker) = (self.partition(at), host.map(|host| self.hosts[host].id));
             self.obstacles
                 .add(goal, cause, broker)
@@ -227,7 +227,7 @@ fn hosts<'a>(layout: &'a Layout, goal: &Goal) -> Vec<Host<'a>> {
         id,
         listed,
         rack: listed.and_then(|broker| racks.iter().position(|rack| Some(*rack) == broker.rack.as_ref())),
-        standing: listed.map_or(Standing::Dead, |broker| broker.standing),
+        availability: listed.map_or(Availability::Dead, |broker| broker.availability),
         is_drained: goal.drained.contains(&id),
         is_demoted: listed.is_some_and(|broker| broker.is_demoted),
     });

@@ -6,7 +6,7 @@ use config::BalanceGoal;
 
 use super::PlanError;
 use super::draft::{Draft, Slot};
-use crate::layout::{Freedom, Standing};
+use crate::layout::{Availability, Mobility};
 use crate::obstacle::Cause;
 use crate::planted::{self, Bug};
 
@@ -69,16 +69,16 @@ impl Draft<'_> {
             let Some(position) = self.position_of(at, host) else {
                 continue;
             };
-            if partition.freedom == Freedom::Fixed {
-                if let Some(cause) = partition.hindrance {
+            if partition.mobility == Mobility::Fixed {
+                if let Some(cause) = partition.fixed_cause {
                     self.block(at, goal, cause, Some(host));
                 }
                 continue;
             }
-            match self.refuge(at, position, goal) {
+            match self.destination(at, position, goal) {
                 Ok(slot) if slot.host == host => inside.push((slot, goal)),
                 Ok(slot) => self.put(at, position, slot, goal),
-                Err(_) if self.goal.upkeep.is_none() => return Err(self.too_few_brokers(at)),
+                Err(_) if self.goal.balancer_goals.is_none() => return Err(self.too_few_brokers(at)),
                 Err(cause) => self.block(at, goal, cause, Some(host)),
             }
         }
@@ -101,7 +101,7 @@ impl Draft<'_> {
 
     /// The new place of a replica. One that can still be read prefers another log directory of its broker. One in a failed directory
     /// prefers another broker, because its own has less space now.
-    fn refuge(&self, at: usize, position: usize, goal: BalanceGoal) -> Result<Slot, Cause> {
+    fn destination(&self, at: usize, position: usize, goal: BalanceGoal) -> Result<Slot, Cause> {
         let slot = self.slots[at][position];
         let inside = self
             .admit(at, slot.host, goal)
@@ -113,7 +113,7 @@ impl Draft<'_> {
         if goal == BalanceGoal::Decommission && host.is_member() {
             match inside {
                 Ok(inside) if self.disks.file_system_of(&slot).is_some() => return Ok(inside),
-                Err(_) if host.standing == Standing::Down => return Err(Cause::NotCalm),
+                Err(_) if host.availability == Availability::Down => return Err(Cause::NotStable),
                 Err(cause) if cause.is_transient() => return Err(cause),
                 _ => {}
             }
@@ -143,7 +143,7 @@ impl Draft<'_> {
         let is_urgent = self.copies(at) <= 1 && self.copies(at) < self.homes[at].len();
         match (goal, refusal) {
             _ if is_urgent => None,
-            (_, Cause::NoReport) | (BalanceGoal::Decommission, Cause::TargetsRest) => Some(refusal),
+            (_, Cause::NoReport) | (BalanceGoal::Decommission, Cause::TargetsInCooldown) => Some(refusal),
             (BalanceGoal::Decommission, Cause::TooFewBrokers) => Some(Cause::WouldLoseRack),
             _ => None,
         }

@@ -48,11 +48,15 @@ impl Draft<'_> {
             from: partition.replicas.clone(),
             to,
             bytes: partition.bytes.saturating_mul(copy_count as u64),
-            mark: self.goal.upkeep.is_some().then_some(MoveMark { goal, change }),
+            mark: self
+                .goal
+                .balancer_goals
+                .is_some()
+                .then_some(MoveMark { goal, change }),
         };
         let mut moves = Vec::new();
         let (home, slots) = (&self.homes[at], &self.slots[at]);
-        let is_changed = match self.goal.upkeep {
+        let is_changed = match self.goal.balancer_goals {
             Some(_) => {
                 self.is_reassigned(at) || home.first().map(|slot| slot.host) != self.hosts_of(at).next()
             }
@@ -70,7 +74,10 @@ impl Draft<'_> {
             };
             moves.push(moved(to, count, goal, BalanceChange::Replicas { target, added }));
         }
-        for slot in self.inner_moves(at).filter(|_| self.goal.upkeep.is_some()) {
+        for slot in self
+            .inner_moves(at)
+            .filter(|_| self.goal.balancer_goals.is_some())
+        {
             let source = self
                 .home_on(at, slot.host)
                 .and_then(|home| self.disks.file_system_of(home));

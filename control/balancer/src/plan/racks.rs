@@ -3,7 +3,7 @@
 use config::BalanceGoal;
 
 use super::draft::Draft;
-use crate::layout::Freedom;
+use crate::layout::Mobility;
 use crate::obstacle::Cause;
 
 const GOAL: BalanceGoal = BalanceGoal::Racks;
@@ -31,7 +31,7 @@ impl Draft<'_> {
     }
 
     fn gain_rack(&mut self, at: usize) -> Result<(), Option<Cause>> {
-        let is_in_sync = self.partition(at).freedom == Freedom::Any;
+        let is_in_sync = self.partition(at).mobility == Mobility::Any;
         let position = self
             .replica_in_shared_rack(at)
             .filter(|_| is_in_sync)

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use config::BalanceGoal;
 
 use super::draft::{Draft, Slot};
-use crate::layout::Rest;
+use crate::layout::Cooldown;
 use crate::obstacle::Cause;
 
 const GOAL: BalanceGoal = BalanceGoal::Disk;
@@ -38,7 +38,7 @@ impl Draft<'_> {
             is_untouched && self.may_change(*at) && self.partition(*at).bytes > 0
         };
         let mut replicas: Vec<usize> = (0..self.slots.len()).filter(is_movable).collect();
-        let has_moved = |draft: &Draft<'_>, at: usize| draft.partition(at).rest != Rest::None;
+        let has_moved = |draft: &Draft<'_>, at: usize| draft.partition(at).cooldown != Cooldown::None;
         replicas.sort_by_key(|at| (has_moved(self, *at), Reverse(self.partition(*at).bytes)));
         let aim = self.fill_percent(GOAL);
         let (mut causes, mut too_large) = (Vec::new(), Vec::new());

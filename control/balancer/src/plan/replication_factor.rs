@@ -6,7 +6,7 @@ use config::BalanceGoal;
 
 use super::PlanError;
 use super::draft::{Draft, Slot};
-use crate::layout::Freedom;
+use crate::layout::Mobility;
 use crate::obstacle::Cause;
 
 const GOAL: BalanceGoal = BalanceGoal::ReplicationFactor;
@@ -75,7 +75,7 @@ impl Draft<'_> {
     fn resized(&self, factor: usize) -> Vec<usize> {
         let partitions = &self.layout.partitions;
         let must_change = |at: &usize| {
-            partitions[*at].freedom != Freedom::Fixed && partitions[*at].replicas.len() != factor
+            partitions[*at].mobility != Mobility::Fixed && partitions[*at].replicas.len() != factor
         };
         let mut resized: Vec<usize> = (0..partitions.len()).filter(must_change).collect();
         resized.sort_by_key(|at| Reverse(partitions[*at].bytes));
@@ -95,8 +95,8 @@ impl Draft<'_> {
                 racks,
                 position > 0,
             );
-            let part = self.scales.following(at, partition, slot.reads);
-            (rank, -self.scales.cost_of(slot.host, &part, -1.0), position)
+            let part = self.cost_model.following(at, partition, slot.reads);
+            (rank, -self.cost_model.cost_of(slot.host, &part, -1.0), position)
         });
         let best = ranked.max_by(|one, other| one.0.cmp(&other.0).then(one.1.total_cmp(&other.1)));
         best.map(|(.., position)| position)

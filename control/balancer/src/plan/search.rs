@@ -1,4 +1,4 @@
-//! Searches for the steps that even the brokers and their cores.
+//! Searches for the steps that balance the brokers and their cores.
 //!
 //! The search is greedy: it takes the step with the highest gain until every load is near its share. Looking at all partitions for
 //! each step would take hours in a large cluster. But gains mostly fall as the balance improves, so a heap keeps each partition's last
@@ -11,42 +11,42 @@ use std::collections::BinaryHeap;
 
 use super::draft::Draft;
 use super::steps::{Options, Reason, Step};
-use crate::goal::Evening;
-use crate::layout::{Freedom, Rest};
+use crate::goal::RebalanceKind;
+use crate::layout::{Cooldown, Mobility};
 use crate::planted::{self, Bug};
 
 /// The lowest gain that counts, in squares of a broker's share: 0.1 %, squared. Lower gains are rounding errors.
 const GAIN_MIN: f64 = 1e-6;
-/// The top of the heap is taken if it has this part of the next one's last gain. Larger: better steps, and more looks at each partition.
+/// The top of the heap is taken if it has this part of the next one's last gain. Larger: better steps, and more evaluations.
 const GAIN_SHARE_MIN: f64 = 0.6;
 /// With more partitions than this, one step matters little, and a lower part of the gain suffices.
 const MANY_PARTITIONS: usize = 10_000;
 const GAIN_SHARE_MIN_OF_MANY: f64 = 0.15;
-/// Each round looks at all partitions, and finds the gains that have risen. After so many looks at a partition, which take about a
+/// Each round looks at all partitions, and finds the gains that have risen. After so many evaluations of a partition, which take about a
 /// second, no further round begins.
-const LOOKS_MAX: usize = 400_000;
-/// The search for pairs ends after so many looks in all. So it runs only in small clusters, which alone need it.
-const PAIR_LOOKS_MAX: usize = 100_000;
+const EVALUATIONS_MAX: usize = 400_000;
+/// The search for pairs ends after so many evaluations in all. So it runs only in small clusters, which alone need it.
+const PAIR_EVALUATIONS_MAX: usize = 100_000;
 
 struct Search<'d, 'a> {
     draft: &'d mut Draft<'a>,
-    evening: Evening,
+    kind: RebalanceKind,
     /// For each partition: whether it may be copied, and whether it may get another leader.
-    freedoms: Vec<(bool, bool)>,
+    allowed_changes: Vec<(bool, bool)>,
     reasons: Vec<Reason>,
     targets: Vec<usize>,
-    look_count: usize,
+    evaluation_count: usize,
 }
 
 impl Draft<'_> {
-    /// Evens with single steps.
-    pub fn descend(&mut self, evening: Evening) {
-        Search::new(self, evening, &[]).descend();
+    /// Balances with single steps.
+    pub fn descend(&mut self, kind: RebalanceKind) {
+        Search::new(self, kind, &[]).descend();
     }
 
-    /// Evens with single steps and pairs. The partitions in `pinned` stay.
-    pub fn search(&mut self, evening: Evening, pinned: &[usize]) {
-        let mut search = Search::new(self, evening, pinned);
+    /// Balances with single steps and pairs. The partitions in `pinned` stay.
+    pub fn search(&mut self, kind: RebalanceKind, pinned: &[usize]) {
+        let mut search = Search::new(self, kind, pinned);
         search.descend();
         while search.take_pairs() {
             search.descend();
@@ -55,26 +55,26 @@ impl Draft<'_> {
 }
 
 impl<'d, 'a> Search<'d, 'a> {
-    fn new(draft: &'d mut Draft<'a>, evening: Evening, pinned: &[usize]) -> Search<'d, 'a> {
+    fn new(draft: &'d mut Draft<'a>, kind: RebalanceKind, pinned: &[usize]) -> Search<'d, 'a> {
         let changes_leaders = draft.changes_leaders();
-        let freedoms = (0..draft.slots.len()).map(|at| {
+        let allowed_changes = (0..draft.slots.len()).map(|at| {
             let partition = draft.partition(at);
-            let is_free = partition.freedom == Freedom::Any && draft.may_change(at);
-            let has_rested = partition.rest == Rest::None || planted::is(Bug::RestIgnored);
-            let may_copy = evening == Evening::Brokers && has_rested && draft.may_reassign(at);
+            let is_free = partition.mobility == Mobility::Any && draft.may_change(at);
+            let has_cooled_down = partition.cooldown == Cooldown::None || planted::is(Bug::CooldownIgnored);
+            let may_copy = kind == RebalanceKind::Brokers && has_cooled_down && draft.may_reassign(at);
             (is_free && may_copy, is_free && changes_leaders)
         });
-        let mut freedoms: Vec<_> = freedoms.collect();
-        pinned.iter().for_each(|at| freedoms[*at] = (false, false));
+        let mut allowed_changes: Vec<_> = allowed_changes.collect();
+        pinned.iter().for_each(|at| allowed_changes[*at] = (false, false));
         let mut search = Search {
             reasons: Vec::new(),
             targets: (0..draft.hosts.len())
                 .filter(|host| draft.is_open(*host))
                 .collect(),
-            look_count: 0,
+            evaluation_count: 0,
             draft,
-            evening,
-            freedoms,
+            kind,
+            allowed_changes,
         };
         let hosts = 0..search.draft.hosts.len();
         search.reasons = hosts
@@ -85,18 +85,18 @@ impl<'d, 'a> Search<'d, 'a> {
 
     fn reason(&self, host: usize, tolerance: f64) -> Reason {
         let mut reason = Reason::default();
-        for (measure, deviation) in self.draft.scales.deviations(host) {
+        for (measure, deviation) in self.draft.cost_model.deviations(host) {
             if deviation.abs() > tolerance {
-                let is_about_leaders = measure.evening() == Evening::Leaders;
+                let is_about_leaders = measure.rebalance_kind() == RebalanceKind::Leaders;
                 reason.to_copy |= !is_about_leaders;
-                reason.to_lead |= is_about_leaders || self.evening == Evening::Brokers;
+                reason.to_lead |= is_about_leaders || self.kind == RebalanceKind::Brokers;
             }
         }
         reason
     }
 
     fn best_step(&self, at: usize, reasons: &[Reason], gain_min: f64) -> Option<Step> {
-        let (may_copy, may_lead) = self.freedoms[at];
+        let (may_copy, may_lead) = self.allowed_changes[at];
         let options = Options {
             may_copy,
             may_lead,
@@ -111,21 +111,21 @@ impl<'d, 'a> Search<'d, 'a> {
     fn descend(&mut self) {
         // The bits of positive numbers have the order of the numbers. In a tie, the first partition wins.
         let entry = |step: Step| (step.gain.to_bits(), Reverse(step.at));
-        let count = self.freedoms.len();
+        let count = self.allowed_changes.len();
         let share_min = if count > MANY_PARTITIONS {
             GAIN_SHARE_MIN_OF_MANY
         } else {
             GAIN_SHARE_MIN
         };
-        while self.look_count < LOOKS_MAX && !self.is_even() {
-            self.look_count += count;
+        while self.evaluation_count < EVALUATIONS_MAX && !self.is_even() {
+            self.evaluation_count += count;
             let steps = (0..count).filter_map(|at| self.best_step(at, &self.reasons, GAIN_MIN));
             let mut heap: BinaryHeap<_> = steps.map(entry).collect();
             if heap.is_empty() {
                 return;
             }
             while let Some((_, Reverse(at))) = heap.pop().filter(|_| !self.is_even()) {
-                self.look_count += 1;
+                self.evaluation_count += 1;
                 if let Some(step) = self.best_step(at, &self.reasons, GAIN_MIN) {
                     if step.gain >= share_min * heap.peek().map_or(0.0, |(bits, _)| f64::from_bits(*bits)) {
                         self.take(&step);
@@ -163,8 +163,8 @@ impl<'d, 'a> Search<'d, 'a> {
         let mut has_gained = false;
         for host in 0..self.reasons.len() {
             let mut reason = self.reason(host, tolerance);
-            for at in 0..self.freedoms.len() {
-                if reason == Reason::default() || self.look_count >= PAIR_LOOKS_MAX {
+            for at in 0..self.allowed_changes.len() {
+                if reason == Reason::default() || self.evaluation_count >= PAIR_EVALUATIONS_MAX {
                     break;
                 }
                 if self
@@ -182,7 +182,7 @@ impl<'d, 'a> Search<'d, 'a> {
 
     /// The best change of the leader, and the best copy to each target. The best of all would nearly always be a change of the leader.
     fn first_steps(&self, at: usize, host: usize, reason: Reason) -> Vec<Step> {
-        let ((may_copy, may_lead), reasons) = (self.freedoms[at], self.only(&[host], reason));
+        let ((may_copy, may_lead), reasons) = (self.allowed_changes[at], self.only(&[host], reason));
         let step = |targets: &[usize]| {
             let options = Options {
                 may_copy: !targets.is_empty(),
@@ -209,9 +209,9 @@ impl<'d, 'a> Search<'d, 'a> {
         };
         let reasons = self.only(&parties, reason);
         let earlier = self.draft.take(first);
-        self.look_count += self.freedoms.len();
+        self.evaluation_count += self.allowed_changes.len();
         let mut second: Option<Step> = None;
-        for at in 0..self.freedoms.len() {
+        for at in 0..self.allowed_changes.len() {
             let gain_min = second.map_or(GAIN_MIN - first.gain, |best| best.gain);
             second = self.best_step(at, &reasons, gain_min).or(second);
         }

@@ -1,13 +1,13 @@
-//! Finds the best step of one partition for an evening.
+//! Finds the best step of one partition for a rebalance.
 //!
-//! A step's gain is the drop in the cost of the [`super::scales`], less its price. The price is that of the difference from the
+//! A step's gain is the drop in the cost of the [`super::cost_model`], less its price. The price is that of the difference from the
 //! present assignment. So a step that sends a planned replica elsewhere is free, and one that takes it back is refunded.
 
 use config::BalanceGoal;
 
+use super::cost_model::{BYTES, LEADERS, REPLICAS};
 use super::draft::{Draft, Slot};
-use super::scales::{BYTES, LEADERS, REPLICAS};
-use crate::layout::Standing;
+use crate::layout::Availability;
 use crate::planted::{self, Bug};
 
 #[derive(Debug, Clone, Copy)]
@@ -44,8 +44,8 @@ const COPY_PRICE: f64 = 0.2;
 /// The price for copying a broker's share of replicas, whatever their size, and for changing its share of leaders.
 const STEP_PRICE: f64 = 0.02;
 
-/// One look at a partition.
-struct Look<'d, 'a> {
+/// Finds the best step of one partition.
+struct StepFinder<'d, 'a> {
     draft: &'d Draft<'a>,
     options: Options<'d>,
     slots: &'d [Slot],
@@ -68,7 +68,7 @@ struct Source {
     is_alone: bool,
 }
 
-impl Look<'_, '_> {
+impl StepFinder<'_, '_> {
     /// The price of giving `host` the leadership.
     fn price_of_leader(&self, host: usize) -> f64 {
         let home = self.draft.homes[self.best.at][0].host;
@@ -84,22 +84,22 @@ impl Look<'_, '_> {
         let (draft, at, first) = (self.draft, self.best.at, self.slots[0].host);
         let partition = draft.partition(at);
         let leadership = draft
-            .scales
+            .cost_model
             .following(at, partition, 0.0)
             .leadership(self.leading);
         let (demotion, rank) = (
-            draft.scales.cost_of(first, &leadership, -1.0),
+            draft.cost_model.cost_of(first, &leadership, -1.0),
             draft.rank(partition, first),
         );
-        let mut heir: Option<(f64, usize)> = None;
+        let mut successor: Option<(f64, usize)> = None;
         for (leader, slot) in self.slots.iter().enumerate().skip(1) {
             if !draft.is_open(slot.host) || draft.rank(partition, slot.host) > rank {
                 continue;
             }
             let promotion =
-                draft.scales.cost_of(slot.host, &leadership, 1.0) + self.price_of_leader(slot.host);
-            if heir.is_none_or(|(least, _)| promotion < least) {
-                heir = Some((promotion, leader));
+                draft.cost_model.cost_of(slot.host, &leadership, 1.0) + self.price_of_leader(slot.host);
+            if successor.is_none_or(|(least, _)| promotion < least) {
+                successor = Some((promotion, leader));
             }
             let (gain, reasons) = (-demotion - promotion, self.options.reasons);
             if gain > self.best.gain && (reasons[first].to_lead || reasons[slot.host].to_lead) {
@@ -110,7 +110,7 @@ impl Look<'_, '_> {
                 };
             }
         }
-        (demotion, heir)
+        (demotion, successor)
     }
 
     /// `leaders` is the result of `try_leaders`, if the leader may change.
@@ -118,13 +118,13 @@ impl Look<'_, '_> {
         let (draft, at, slots, reasons) = (self.draft, self.best.at, self.slots, self.options.reasons);
         let (partition, leading) = (draft.partition(at), self.leading);
         let costs = |host: usize, reads: f64, sign: f64| {
-            let follower = draft.scales.following(at, partition, reads);
+            let follower = draft.cost_model.following(at, partition, reads);
             (
-                draft.scales.cost_of(host, &follower, sign),
-                draft.scales.cost_of(host, &follower.leading(leading), sign),
+                draft.cost_model.cost_of(host, &follower, sign),
+                draft.cost_model.cost_of(host, &follower.leading(leading), sign),
             )
         };
-        let is_small = draft.scales.following(at, partition, 0.0).whole[REPLICAS] >= 1.0;
+        let is_small = draft.cost_model.following(at, partition, 0.0).whole[REPLICAS] >= 1.0;
         let has_reason = |host: usize| reasons[host].to_copy || (is_small && reasons[host].to_lead);
         let sources = slots
             .iter()
@@ -136,8 +136,8 @@ impl Look<'_, '_> {
             let (if_follows, if_leads) = match position {
                 0 => (
                     leaders
-                        .and_then(|(_, heir)| heir)
-                        .map(|(promotion, heir)| (cost + promotion, heir)),
+                        .and_then(|(_, successor)| successor)
+                        .map(|(promotion, successor)| (cost + promotion, successor)),
                     Some(cost),
                 ),
                 _ => (Some((cost, 0)), leaders.map(|(demotion, _)| cost + demotion)),
@@ -220,11 +220,11 @@ impl Draft<'_> {
         let (partition, slots) = (self.partition(at), &self.slots[at]);
         let may_lead = options.may_lead && self.hosts[slots.first()?.host].has_share();
         let (copy_price, lead_price) = self.prices(partition.bytes);
-        let mut look = Look {
+        let mut finder = StepFinder {
             draft: self,
             options,
             slots,
-            leading: self.scales.leading(at, partition, slots.len()),
+            leading: self.cost_model.leading(at, partition, slots.len()),
             copy_price,
             lead_price,
             best: Step {
@@ -234,17 +234,17 @@ impl Draft<'_> {
                 leader: 0,
             },
         };
-        let leaders = may_lead.then(|| look.try_leaders());
+        let leaders = may_lead.then(|| finder.try_leaders());
         if options.may_copy {
-            look.try_copies(leaders);
+            finder.try_copies(leaders);
         }
-        (look.best.gain > options.gain_min).then_some(look.best)
+        (finder.best.gain > options.gain_min).then_some(finder.best)
     }
 
     /// The prices of a copy and of another leader. A command pays only so much that it changes no leader in a tie.
     fn prices(&self, bytes: u64) -> (f64, f64) {
-        let means = &self.scales.means;
-        match self.goal.upkeep {
+        let means = &self.cost_model.means;
+        match self.goal.balancer_goals {
             Some(_) => (
                 COPY_PRICE * bytes as f64 / means[BYTES] + STEP_PRICE / means[REPLICAS],
                 STEP_PRICE / means[LEADERS],
@@ -255,13 +255,13 @@ impl Draft<'_> {
 
     pub fn changes_leaders(&self) -> bool {
         self.goal
-            .upkeep
+            .balancer_goals
             .as_ref()
-            .is_none_or(|upkeep| upkeep.changes_leaders)
+            .is_none_or(|balancer_goals| balancer_goals.changes_leaders)
     }
 
     pub fn is_open(&self, host: usize) -> bool {
-        self.hosts[host].standing == Standing::Open && self.hosts[host].has_share()
+        self.hosts[host].availability == Availability::Open && self.hosts[host].has_share()
     }
 
     /// The replica on `host` that can replace the one at `position`, if the racks that should lead and the room allow it.

@@ -6,7 +6,7 @@ use config::BalanceGoal;
 
 use super::draft::{Draft, Slot};
 use crate::goal::{fill_percent, is_required};
-use crate::layout::{Freedom, Rest, Standing};
+use crate::layout::{Availability, Cooldown, Mobility};
 use crate::obstacle::Cause;
 
 /// The brokers that could take one replica.
@@ -33,9 +33,9 @@ impl Draft<'_> {
     pub fn targets(&self, at: usize, position: usize, goal: BalanceGoal) -> Targets {
         let (partition, slots) = (self.partition(at), &self.slots[at]);
         let reads = slots.get(position).map_or(0.0, |slot| slot.reads);
-        let mut part = self.scales.following(at, partition, reads);
+        let mut part = self.cost_model.following(at, partition, reads);
         if position == 0 {
-            part = part.leading(self.scales.leading(at, partition, slots.len()));
+            part = part.leading(self.cost_model.leading(at, partition, slots.len()));
         }
         let rack_count = self.rack_count(self.hosts_of(at));
         let present_rank = slots.first().map(|leader| self.rank(partition, leader.host));
@@ -56,7 +56,7 @@ impl Draft<'_> {
             };
             match admitted {
                 Ok(directory) => {
-                    let merit = Some((racks, Reverse(rank), -self.scales.cost_of(host, &part, 1.0)));
+                    let merit = Some((racks, Reverse(rank), -self.cost_model.cost_of(host, &part, 1.0)));
                     if merit > best {
                         best = merit;
                         targets.best = Some((
@@ -77,14 +77,14 @@ impl Draft<'_> {
 
     /// The log directory in which `host` can take a replica now. `None` if its directories are unknown.
     pub fn admit(&self, at: usize, host: usize, goal: BalanceGoal) -> Result<Option<usize>, Cause> {
-        match self.hosts[host].standing {
+        match self.hosts[host].availability {
             _ if !self.hosts[host].is_member() => return Err(Cause::TooFewBrokers),
-            Standing::Open => {}
-            Standing::Lagging if is_required(goal) => {}
-            Standing::Resting => return Err(Cause::TargetsRest),
-            Standing::Silent => return Err(Cause::NoReport),
-            Standing::Lagging | Standing::Down if !is_required(goal) => return Err(Cause::NotCalm),
-            Standing::Lagging | Standing::Down | Standing::Cordoned | Standing::Dead => {
+            Availability::Open => {}
+            Availability::Lagging if is_required(goal) => {}
+            Availability::InCooldown => return Err(Cause::TargetsInCooldown),
+            Availability::Silent => return Err(Cause::NoReport),
+            Availability::Lagging | Availability::Down if !is_required(goal) => return Err(Cause::NotStable),
+            Availability::Lagging | Availability::Down | Availability::Cordoned | Availability::Dead => {
                 return Err(Cause::TooFewBrokers);
             }
         }
@@ -100,9 +100,9 @@ impl Draft<'_> {
     pub fn fill_percent(&self, goal: BalanceGoal) -> f64 {
         fill_percent(
             self.goal
-                .upkeep
+                .balancer_goals
                 .as_ref()
-                .map_or(100, |upkeep| upkeep.disk_percent),
+                .map_or(100, |balancer_goals| balancer_goals.disk_percent),
             goal,
         )
     }
@@ -110,7 +110,9 @@ impl Draft<'_> {
     /// Whether a goal that is not required may change the partition at all.
     pub fn may_change(&self, at: usize) -> bool {
         let partition = self.partition(at);
-        partition.freedom != Freedom::Fixed && partition.rest != Rest::Pinned && partition.lost.is_empty()
+        partition.mobility != Mobility::Fixed
+            && partition.cooldown != Cooldown::Pinned
+            && partition.lost.is_empty()
     }
 
     /// Whether a goal that is not required may give the partition a new broker.

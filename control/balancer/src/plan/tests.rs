@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 
 use super::*;
-use crate::layout::{Broker, Freedom, Partition, Standing};
+use crate::layout::{Availability, Broker, Mobility, Partition};
 use crate::model::Random;
 
 const MB: u64 = 1_000_000;
@@ -181,7 +181,7 @@ fn a_dead_broker_that_is_not_registered_any_more_can_be_drained() {
     let layout = Layout {
         brokers: brokers(&[None; 2]),
         partitions: vec![Partition {
-            freedom: Freedom::IfNeeded,
+            mobility: Mobility::IfNeeded,
             ..partition(0, &[1, 9], MB)
         }],
     };
@@ -229,17 +229,17 @@ fn replicas_that_share_a_rack_are_spread() {
 
 #[test]
 fn fixed_partitions_stay_but_count_as_load() {
-    let fixed = |freedom| {
+    let fixed = |mobility| {
         let mut partitions: Vec<_> = (0..4).map(|at| partition(at, &[1], 100 * MB)).collect();
-        partitions[0].freedom = freedom;
-        partitions[1].freedom = freedom;
+        partitions[0].mobility = mobility;
+        partitions[1].mobility = mobility;
         Layout {
             brokers: brokers(&[None; 2]),
             partitions,
         }
     };
-    for freedom in [Freedom::Fixed, Freedom::IfNeeded] {
-        let plan = plan(&fixed(freedom), &balance()).unwrap();
+    for mobility in [Mobility::Fixed, Mobility::IfNeeded] {
+        let plan = plan(&fixed(mobility), &balance()).unwrap();
         assert_eq!(
             plan.moves.iter().map(|moved| moved.index).collect::<Vec<_>>(),
             [2, 3]
@@ -261,7 +261,7 @@ fn random_layout(random: &mut Random) -> Layout {
             .collect::<Vec<_>>();
         Partition {
             bytes_per_second: random.below(3) as f64 * random.below(5_000_000) as f64,
-            freedom: [Freedom::Any, Freedom::Any, Freedom::IfNeeded, Freedom::Fixed][random.below(4)],
+            mobility: [Mobility::Any, Mobility::Any, Mobility::IfNeeded, Mobility::Fixed][random.below(4)],
             ..partition(
                 index,
                 &replicas,
@@ -308,7 +308,7 @@ fn no_plan_breaks_the_rules() {
         );
         for moved in &planned.moves {
             let partition = &layout.partitions[moved.index as usize];
-            assert_ne!(partition.freedom, Freedom::Fixed, "seed {seed}");
+            assert_ne!(partition.mobility, Mobility::Fixed, "seed {seed}");
             assert_eq!(moved.from.len(), moved.to.len(), "seed {seed}: {moved:?}");
             let distinct: BTreeSet<_> = moved.to.iter().collect();
             assert_eq!(distinct.len(), moved.to.len(), "seed {seed}: {moved:?}");
@@ -319,7 +319,7 @@ fn no_plan_breaks_the_rules() {
             if goal.scope == Scope::Balance {
                 let racks = |replicas: &[i32]| layout.rack_count(replicas);
                 assert!(racks(&moved.to) >= racks(&moved.from), "seed {seed}: {moved:?}");
-                assert_eq!(partition.freedom, Freedom::Any, "seed {seed}: {moved:?}");
+                assert_eq!(partition.mobility, Mobility::Any, "seed {seed}: {moved:?}");
             }
         }
         let has_racks = layout.brokers.iter().any(|broker| broker.rack.is_some());
@@ -372,7 +372,7 @@ fn new_replicas_spread_over_racks_and_brokers() {
     );
     layout.partitions[1..]
         .iter_mut()
-        .for_each(|other| other.freedom = Freedom::Fixed);
+        .for_each(|other| other.mobility = Mobility::Fixed);
     assert_eq!(resized(&layout, 4, &[]).unwrap(), [[1, 3, 2, 4]]);
 }
 
@@ -405,8 +405,8 @@ fn a_cordoned_broker_keeps_its_replicas_and_gets_none() {
             .map(|at| partition(at, &[if at < 6 { 1 } else { 2 }], 100 * MB))
             .collect(),
     };
-    layout.brokers[1].standing = Standing::Cordoned;
-    layout.brokers[2].standing = Standing::Cordoned;
+    layout.brokers[1].availability = Availability::Cordoned;
+    layout.brokers[2].availability = Availability::Cordoned;
     let balanced = plan(&layout, &balance()).unwrap();
     assert_eq!(
         bytes(&balanced),

@@ -162,9 +162,9 @@ fn a_rack_is_lost_only_if_no_broker_can_keep_it_and_with_a_warning() {
     assert!(cluster.decommission(&broker(4)).unwrap()[0].starts_with("4 partitions will be in fewer racks"));
 }
 
-/// Breaks in production: a storm keeps an operator from replacing the brokers that will not return.
+/// Breaks in production: a mass outage keeps an operator from replacing the brokers that will not return.
 #[test]
-fn dead_brokers_can_be_decommissioned_in_a_storm() {
+fn dead_brokers_can_be_decommissioned_in_a_mass_outage() {
     let mut cluster = even_cluster(BalanceMode::Heal, &[""; 5], 10);
     cluster.kill(1);
     cluster.kill(2);

@@ -81,7 +81,7 @@ fn a_relief_does_not_overshoot() {
 
 /// Breaks in production: a broker in maintenance stops the relief of a full disk.
 #[test]
-fn a_relief_does_not_wait_for_calm() {
+fn a_relief_does_not_wait_for_a_stable_cluster() {
     let mut cluster = full_cluster(3);
     cluster.kill(2);
     cluster.run(5 * MINUTE);

@@ -91,9 +91,9 @@ fn three_brokers_grow_to_six_with_few_bytes() {
     }
 }
 
-/// Breaks in production: rejected steps and new topics cause new plans, which undo each other or end the evening early.
+/// Breaks in production: rejected steps and new topics cause new plans, which undo each other or end the rebalancing early.
 #[test]
-fn new_plans_during_an_evening_do_not_spoil_it() {
+fn new_plans_during_a_rebalance_do_not_spoil_it() {
     for seed in [0, 1, 4, 5] {
         let mut cluster = three_and_three(seed);
         cluster.run_until(2 * WINDOW, Cluster::is_moving);
@@ -127,9 +127,9 @@ fn a_lagging_broker_gets_its_share_when_it_has_caught_up() {
     assert!(cluster.unevenness()[0] <= 0.1);
 }
 
-/// Breaks in production: a new controller leaves an evening half done, because the rest is below the threshold for a beginning.
+/// Breaks in production: a new controller leaves a rebalance half done, because the rest is below the threshold for a beginning.
 #[test]
-fn the_next_controller_finishes_an_evening() {
+fn the_next_controller_finishes_a_rebalance() {
     let mut cluster = even_cluster(BalanceMode::On, &[""; 3], 60);
     cluster.add_broker("", &[1000 * GB]);
     cluster.run_until(3 * WINDOW, |cluster| cluster.replica_count(4) >= 37);
@@ -145,7 +145,7 @@ fn the_next_controller_finishes_an_evening() {
 
 /// Breaks in production: a test cluster or a new one never uses its new brokers, or shuffles its partitions as they grow.
 #[test]
-fn tiny_partitions_are_evened_by_count_and_stay_when_they_grow() {
+fn tiny_partitions_are_balanced_by_count_and_stay_when_they_grow() {
     for bytes in [0, 60_000] {
         let (mut cluster, mut random) = (Cluster::new(BalanceMode::On, &[""; 3]), Random::new(bytes));
         let sizes = (0..24).map(|_| Log::new((bytes as f64 * random.between(0.0, 2.0)) as u64, 0.0));
@@ -161,7 +161,7 @@ fn tiny_partitions_are_evened_by_count_and_stay_when_they_grow() {
                     .values_mut()
                     .for_each(|replica| replica.bytes = log.bytes);
             }
-            // A new controller knows no rests, which would hide a change of mind.
+            // A new controller knows no cooldowns, which would hide a change of mind.
             cluster.change_controller();
             cluster.settle();
         }

@@ -54,7 +54,7 @@ fn one_of_five_brokers_is_replaced_in_time() {
     }
 }
 
-/// Breaks in production: a broker that was replaced stays empty after its return, or its absence stops the evening for ever.
+/// Breaks in production: a broker that was replaced stays empty after its return, or its absence stops the rebalancing for ever.
 #[test]
 fn a_broker_that_returns_after_healing_gets_load_again() {
     let mut cluster = even_cluster(BalanceMode::On, &[""; 5], 20);

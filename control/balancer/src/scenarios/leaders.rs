@@ -98,7 +98,7 @@ fn leaders_change_a_few_at_a_time_and_internal_topics_last() {
 
 /// Breaks in production: partitions move again and again while a rolling restart gives the brokers their racks.
 #[test]
-fn racks_are_repaired_when_all_brokers_have_one_and_are_calm() {
+fn racks_are_repaired_when_all_brokers_have_one_and_are_stable() {
     let mut cluster = even_cluster(BalanceMode::Heal, &[""; 6], 12);
     for (id, rack) in (1..).zip(["a", "a", "b", "b", "c", "c"]) {
         assert_eq!(cluster.started, []);
@@ -107,7 +107,7 @@ fn racks_are_repaired_when_all_brokers_have_one_and_are_calm() {
         cluster.start(id);
         cluster.run(if id == 4 { 2 * WINDOW } else { MINUTE });
         let cause = if id == 6 {
-            Cause::NotCalm
+            Cause::NotStable
         } else {
             Cause::MixedRacks
         };
@@ -122,9 +122,9 @@ fn racks_are_repaired_when_all_brokers_have_one_and_are_calm() {
     assert_eq!(cluster.started.len(), 12);
 }
 
-/// Breaks in production: evening takes leaders out of the rack of their producers, or leaves them all on one broker there.
+/// Breaks in production: rebalancing takes leaders out of the rack of their producers, or leaves them all on one broker there.
 #[test]
-fn leaders_are_evened_inside_their_preferred_rack() {
+fn leaders_are_balanced_inside_their_preferred_rack() {
     let mut cluster = even_cluster(BalanceMode::On, &["a", "b", "c"], 12);
     cluster.facts.topics[0].leader_racks = vec!["b".to_owned(), "c".to_owned()];
     cluster.elect_leaders();

@@ -2,11 +2,11 @@
 
 mod decommissions;
 mod disks;
-mod evening;
 mod growth;
 mod healing;
 mod leaders;
 mod operators;
+mod rebalancing;
 
 use config::BalanceMode;
 

@@ -5,18 +5,23 @@ use std::path::Path;
 use config::{BalanceChange, BalanceGoal, Decommission, MoveMark};
 use types::UuidText;
 
-use super::census::Marked;
-use super::key::Key;
-use super::view::{Memory, targets};
+use super::key::PartitionKey;
+use super::replica_summary::MarkedMove;
+use super::view::{Observations, targets};
 use crate::api::{DecommissionStatus, StepStatus};
 use crate::facts::Facts;
 use crate::layout::Move;
 
-pub(super) fn of_planned(facts: &Facts, memory: &Memory, planned: &Move, mark: &MoveMark) -> StepStatus {
+pub(super) fn of_planned(
+    facts: &Facts,
+    observed: &Observations,
+    planned: &Move,
+    mark: &MoveMark,
+) -> StepStatus {
     let directory = match &mark.change {
         BalanceChange::Replicas { .. } => None,
         BalanceChange::Directory(place) | BalanceChange::Recreate(place) => {
-            let reported = memory
+            let reported = observed
                 .meters
                 .last(place.broker.0)
                 .into_iter()
@@ -44,8 +49,13 @@ pub(super) fn of_planned(facts: &Facts, memory: &Memory, planned: &Move, mark: &
     }
 }
 
-pub(super) fn of_running(facts: &Facts, memory: &Memory, key: Key, marked: Marked<'_>) -> StepStatus {
-    let Marked {
+pub(super) fn of_running(
+    facts: &Facts,
+    observed: &Observations,
+    key: PartitionKey,
+    marked: MarkedMove<'_>,
+) -> StepStatus {
+    let MarkedMove {
         topic,
         partition,
         mark,
@@ -60,7 +70,7 @@ pub(super) fn of_running(facts: &Facts, memory: &Memory, key: Key, marked: Marke
             .filter(|id| !partition.adding.contains(id))
             .collect(),
         to: partition.target().map(|(id, _)| id).collect(),
-        bytes: memory
+        bytes: observed
             .meters
             .bytes(key, partition)
             .saturating_mul(targets(mark).len() as u64),
@@ -68,10 +78,10 @@ pub(super) fn of_running(facts: &Facts, memory: &Memory, key: Key, marked: Marke
     };
     let copied = targets(mark)
         .iter()
-        .map(|place| memory.copied_bytes(key, marked, place.broker.0));
+        .map(|place| observed.copied_bytes(key, marked, place.broker.0));
     StepStatus {
         copied_bytes: copied.fold(0, u64::saturating_add),
-        ..of_planned(facts, memory, &running, mark)
+        ..of_planned(facts, observed, &running, mark)
     }
 }
 
@@ -120,13 +130,17 @@ fn reason(facts: &Facts, planned: &Move, mark: &MoveMark) -> String {
 }
 
 /// With a quorum or the embedded store, the first of `log.dirs` holds the metadata log. Only a report tells which one that is.
-pub(super) fn may_hold_metadata_log(facts: &Facts, memory: &Memory, broker: i32, path: &str) -> bool {
-    let meter = memory.meters.last(broker);
+pub(super) fn may_hold_metadata_log(facts: &Facts, observed: &Observations, broker: i32, path: &str) -> bool {
+    let meter = observed.meters.last(broker);
     let first = meter.and_then(|meter| meter.report.directories.first());
     !facts.voters.is_empty() && first.is_none_or(|first| Path::new(&first.path) == Path::new(path))
 }
 
-pub(super) fn of_decommission(facts: &Facts, memory: &Memory, order: &Decommission) -> DecommissionStatus {
+pub(super) fn of_decommission(
+    facts: &Facts,
+    observed: &Observations,
+    order: &Decommission,
+) -> DecommissionStatus {
     let broker = order.broker.0;
     let remaining = facts.partitions().filter(|(_, partition)| {
         partition
@@ -134,9 +148,9 @@ pub(super) fn of_decommission(facts: &Facts, memory: &Memory, order: &Decommissi
             .is_some_and(|directory| facts.is_emptied(broker, directory))
     });
     let sizes = remaining.map(|(topic, partition)| {
-        memory
+        observed
             .meters
-            .bytes(Key::new(topic.id, partition.index), partition)
+            .bytes(PartitionKey::new(topic.id, partition.index), partition)
     });
     let (replica_count, bytes) = sizes.fold((0, 0), |(count, sum), bytes| {
         (count + 1, bytes.saturating_add(sum))
@@ -151,7 +165,7 @@ pub(super) fn of_decommission(facts: &Facts, memory: &Memory, order: &Decommissi
         may_hold_metadata_log: order
             .directories
             .iter()
-            .any(|directory| may_hold_metadata_log(facts, memory, broker, &directory.path)),
+            .any(|directory| may_hold_metadata_log(facts, observed, broker, &directory.path)),
         is_up: facts.broker(broker).is_some_and(|broker| !broker.is_fenced),
         replica_count,
         bytes,

@@ -7,27 +7,27 @@ use std::time::Duration;
 use config::{BalanceChange, MoveMark};
 use types::DirectoryId;
 
-use super::key::Key;
+use super::key::PartitionKey;
 use super::timing::Timing;
 use crate::facts::{Facts, PartitionFacts};
-use crate::layout::Rest;
+use crate::layout::Cooldown;
 use crate::planted::{self, Bug};
 
 #[derive(Default)]
 pub(super) struct History {
     /// The partitions of each topic at the last turn, by ascending index.
-    seen: BTreeMap<u128, Vec<Seen>>,
+    seen: BTreeMap<u128, Vec<PartitionSnapshot>>,
     /// The balancer's last request for a partition, until it has had its effect.
-    requests: BTreeMap<Key, Request>,
-    /// With the time at which the rest began.
-    rests: BTreeMap<Key, (Rest, Duration)>,
+    requests: BTreeMap<PartitionKey, Request>,
+    /// With the time at which the cooldown began.
+    cooldowns: BTreeMap<PartitionKey, (Cooldown, Duration)>,
     /// The time of the last refusal, and the pause after it.
-    refusals: BTreeMap<Key, (Duration, Duration)>,
+    refusals: BTreeMap<PartitionKey, (Duration, Duration)>,
     /// When a move to each broker was last cancelled for a fault of that broker.
     failed_targets: BTreeMap<i32, Duration>,
 }
 
-struct Seen {
+struct PartitionSnapshot {
     index: i32,
     epoch: i32,
     leader: Option<i32>,
@@ -46,7 +46,7 @@ struct Request {
 
 /// A replica has left a log directory.
 pub(super) struct Departure {
-    pub key: Key,
+    pub key: PartitionKey,
     pub broker: i32,
     pub directory: DirectoryId,
     /// Its new directory, if it has stayed on the broker.
@@ -57,8 +57,8 @@ pub(super) struct Departure {
 pub(super) struct Changes {
     pub departures: Vec<Departure>,
     /// Something has happened that the last plan could not foresee.
-    pub has_news: bool,
-    pub has_ended_rests: bool,
+    pub is_plan_stale: bool,
+    pub has_ended_cooldowns: bool,
 }
 
 /// The pause after a refusal doubles from this, up to the window. Most refusals only mean that the ISR has just changed.
@@ -75,19 +75,19 @@ impl History {
             let mut seen = earlier.remove(&id).unwrap_or_default();
             seen.truncate(topic.partitions.len());
             for (position, partition) in topic.partitions.iter().enumerate() {
-                let key = Key {
+                let key = PartitionKey {
                     topic: id,
                     index: partition.index,
                 };
                 match seen.get_mut(position) {
                     Some(last) if last.epoch == partition.epoch => {}
                     Some(last) => {
-                        let last = std::mem::replace(last, Seen::of(partition));
+                        let last = std::mem::replace(last, PartitionSnapshot::of(partition));
                         self.explain(now, facts, key, &last, partition, &mut changes);
                     }
                     None => {
-                        seen.push(Seen::of(partition));
-                        changes.has_news = true;
+                        seen.push(PartitionSnapshot::of(partition));
+                        changes.is_plan_stale = true;
                     }
                 }
                 if let Some(mark) = &partition.mark {
@@ -98,14 +98,15 @@ impl History {
             }
             self.seen.insert(id, seen);
         }
-        changes.has_news |= !earlier.is_empty();
+        changes.is_plan_stale |= !earlier.is_empty();
         let timing = Timing::of(&facts.settings);
         let is_recent = |at: Duration, age_max: Duration| now.saturating_sub(at) < age_max;
         self.requests
             .retain(|_, request| is_recent(request.at, REQUEST_AGE_MAX));
-        let rest_count = self.rests.len();
-        self.rests.retain(|_, (_, at)| is_recent(*at, timing.rest()));
-        changes.has_ended_rests = self.rests.len() < rest_count;
+        let cooldown_count = self.cooldowns.len();
+        self.cooldowns
+            .retain(|_, (_, at)| is_recent(*at, timing.cooldown()));
+        changes.has_ended_cooldowns = self.cooldowns.len() < cooldown_count;
         self.refusals
             .retain(|_, (at, _)| is_recent(*at, timing.window.saturating_mul(2)));
         self.failed_targets.retain(|_, at| is_recent(*at, timing.window));
@@ -116,8 +117,8 @@ impl History {
         &mut self,
         now: Duration,
         facts: &Facts,
-        key: Key,
-        last: &Seen,
+        key: PartitionKey,
+        last: &PartitionSnapshot,
         partition: &PartitionFacts,
         changes: &mut Changes,
     ) {
@@ -127,18 +128,18 @@ impl History {
             .as_ref()
             .map(|mark| &mark.change)
             .or(request.map(|request| &request.change));
-        let target = Seen::target_of(partition);
+        let target = PartitionSnapshot::target_of(partition);
         let is_own_target = match change {
             Some(BalanceChange::Replicas { target: own, .. }) => own.iter().map(|id| &id.0).eq(&target),
             _ => false,
         };
         let is_reverted = request.is_some_and(|request| request.is_cancelled) && !partition.is_reassigning();
         let mut is_operators = target != last.target && !is_own_target && !is_reverted;
-        let mut rest = match change {
+        let mut cooldown = match change {
             Some(BalanceChange::Replicas { added, .. })
                 if is_own_target && !added.is_empty() && !partition.is_reassigning() =>
             {
-                Some(Rest::Moved)
+                Some(Cooldown::Moved)
             }
             _ => None,
         };
@@ -163,49 +164,49 @@ impl History {
                     Some(BalanceChange::Directory(place))
                         if place.broker.0 == broker && Some(place.directory) == successor =>
                     {
-                        rest = Some(Rest::InBrokers(vec![broker]));
+                        cooldown = Some(Cooldown::InBrokers(vec![broker]));
                     }
                     _ => is_operators = true,
                 }
             }
         }
-        changes.has_news |=
+        changes.is_plan_stale |=
             is_operators || last.is_operators_move || last.leader.is_some() != partition.leader.is_some();
         if is_operators {
             self.pin(now, key);
-        } else if let Some(rest) = rest.clone() {
-            self.begin_rest(now, key, rest);
+        } else if let Some(cooldown) = cooldown.clone() {
+            self.begin_cooldown(now, key, cooldown);
         }
-        if partition.mark.is_none() && (target != last.target || rest.is_some()) {
+        if partition.mark.is_none() && (target != last.target || cooldown.is_some()) {
             self.requests.remove(&key);
         }
     }
 
-    fn pin(&mut self, now: Duration, key: Key) {
+    fn pin(&mut self, now: Duration, key: PartitionKey) {
         if !planted::is(Bug::OperatorMoveUndone) {
-            self.rests.insert(key, (Rest::Pinned, now));
+            self.cooldowns.insert(key, (Cooldown::Pinned, now));
         }
     }
 
-    /// The stricter of the old rest and the new one holds.
-    fn begin_rest(&mut self, now: Duration, key: Key, rest: Rest) {
-        let rest = match (self.rest(key), rest) {
-            (Rest::InBrokers(earlier), Rest::InBrokers(mut brokers)) => {
+    /// The stricter of the old cooldown and the new one holds.
+    fn begin_cooldown(&mut self, now: Duration, key: PartitionKey, cooldown: Cooldown) {
+        let cooldown = match (self.cooldown(key), cooldown) {
+            (Cooldown::InBrokers(earlier), Cooldown::InBrokers(mut brokers)) => {
                 brokers.extend(
                     earlier
                         .into_iter()
                         .filter(|id| !brokers.contains(id))
                         .collect::<Vec<_>>(),
                 );
-                Rest::InBrokers(brokers)
+                Cooldown::InBrokers(brokers)
             }
-            (Rest::None | Rest::InBrokers(_), rest) => rest,
+            (Cooldown::None | Cooldown::InBrokers(_), cooldown) => cooldown,
             (earlier, _) => earlier,
         };
-        self.rests.insert(key, (rest, now));
+        self.cooldowns.insert(key, (cooldown, now));
     }
 
-    pub fn requested(&mut self, now: Duration, key: Key, mark: &MoveMark) {
+    pub fn requested(&mut self, now: Duration, key: PartitionKey, mark: &MoveMark) {
         let request = Request {
             change: mark.change.clone(),
             is_cancelled: false,
@@ -214,7 +215,7 @@ impl History {
         self.requests.insert(key, request);
     }
 
-    pub fn cancelled(&mut self, now: Duration, key: Key, failed_target: Option<i32>) {
+    pub fn cancelled(&mut self, now: Duration, key: PartitionKey, failed_target: Option<i32>) {
         if let Some(request) = self.requests.get_mut(&key) {
             request.is_cancelled = matches!(request.change, BalanceChange::Replicas { .. });
         }
@@ -222,14 +223,14 @@ impl History {
             .extend(failed_target.map(|broker| (broker, now)));
     }
 
-    pub fn refused(&mut self, now: Duration, key: Key) {
+    pub fn refused(&mut self, now: Duration, key: PartitionKey) {
         let last = self.refusals.get(&key).map(|(_, pause)| pause.saturating_mul(2));
         self.refusals
             .insert(key, (now, last.unwrap_or(REFUSAL_PAUSE_MIN)));
     }
 
     /// Whether the controller has refused a request for the partition a moment ago.
-    pub fn is_pausing(&self, now: Duration, key: Key, timing: Timing) -> bool {
+    pub fn is_pausing(&self, now: Duration, key: PartitionKey, timing: Timing) -> bool {
         let refusal = self.refusals.get(&key);
         refusal.is_some_and(|(at, pause)| now.saturating_sub(*at) < timing.window.min(*pause))
     }
@@ -238,19 +239,19 @@ impl History {
         self.refusals.keys().any(|key| self.is_pausing(now, *key, timing))
     }
 
-    pub fn rest(&self, key: Key) -> Rest {
-        self.rests
+    pub fn cooldown(&self, key: PartitionKey) -> Cooldown {
+        self.cooldowns
             .get(&key)
-            .map(|(rest, _)| rest.clone())
+            .map(|(cooldown, _)| cooldown.clone())
             .unwrap_or_default()
     }
 
-    pub fn is_resting_target(&self, broker: i32) -> bool {
+    pub fn is_target_in_cooldown(&self, broker: i32) -> bool {
         self.failed_targets.contains_key(&broker)
     }
 
     /// Whether the broker led the partition at the last turn. True for a partition that no turn has seen.
-    pub fn leads(&self, key: Key, broker: i32) -> bool {
+    pub fn leads(&self, key: PartitionKey, broker: i32) -> bool {
         let seen = self
             .seen
             .get(&key.topic)
@@ -259,14 +260,14 @@ impl History {
     }
 }
 
-impl Seen {
-    fn of(partition: &PartitionFacts) -> Seen {
-        Seen {
+impl PartitionSnapshot {
+    fn of(partition: &PartitionFacts) -> PartitionSnapshot {
+        PartitionSnapshot {
             index: partition.index,
             epoch: partition.epoch,
             leader: partition.leader,
             places: partition.places().collect(),
-            target: Seen::target_of(partition),
+            target: PartitionSnapshot::target_of(partition),
             is_operators_move: partition.is_operators_move(),
         }
     }

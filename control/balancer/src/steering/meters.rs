@@ -6,32 +6,32 @@ use std::time::Duration;
 use config::BalanceSettings;
 use types::DirectoryId;
 
-use super::key::Key;
+use super::key::PartitionKey;
 use super::timing::Timing;
 use crate::facts::{Facts, PartitionFacts};
 use crate::report::{ReplicaReport, Report};
 
-pub(super) struct Meters {
+pub(super) struct LoadMeters {
     timing: Timing,
-    brokers: BTreeMap<i32, Meter>,
+    brokers: BTreeMap<i32, BrokerMeter>,
     /// By partition and broker. They outlive a replica, so that a partition does not look idle after a move.
-    flows: BTreeMap<(Key, i32), Vec<Flow>>,
+    flows: BTreeMap<(PartitionKey, i32), Vec<Flow>>,
     /// The sizes of partitions that have just moved, with the time. The reports of their new brokers may be older than that.
-    carried: BTreeMap<Key, (Duration, u64)>,
+    carried: BTreeMap<PartitionKey, (Duration, u64)>,
     pruned_at: Duration,
 }
 
-pub(super) struct Meter {
+pub(super) struct BrokerMeter {
     first_at: Duration,
     pub at: Duration,
     /// Without its topics.
     pub report: Report,
     /// With whether the replica led.
-    replicas: BTreeMap<Key, (ReplicaReport, bool)>,
+    replicas: BTreeMap<PartitionKey, (ReplicaReport, bool)>,
     /// The replicas that are moving to another log directory.
-    copying: BTreeSet<Key>,
+    copying: BTreeSet<PartitionKey>,
     /// The sizes of the replicas that only the report before had.
-    vanished: BTreeMap<Key, u64>,
+    vanished: BTreeMap<PartitionKey, u64>,
 }
 
 /// The bytes that a replica has counted between two times, in seconds: from producers, and to consumers as the leader and as a follower.
@@ -56,9 +56,9 @@ const FLOWS_PER_WINDOW: f64 = 10.0;
 /// Far more than any machine has. The planner keeps gauges for each shard.
 const SHARDS_MAX: usize = 4096;
 
-impl Default for Meters {
-    fn default() -> Meters {
-        Meters {
+impl Default for LoadMeters {
+    fn default() -> LoadMeters {
+        LoadMeters {
             timing: Timing::of(&BalanceSettings::default()),
             brokers: BTreeMap::new(),
             flows: BTreeMap::new(),
@@ -68,14 +68,20 @@ impl Default for Meters {
     }
 }
 
-impl Meters {
-    pub fn add(&mut self, now: Duration, broker: i32, mut report: Report, leads: impl Fn(Key) -> bool) {
+impl LoadMeters {
+    pub fn add(
+        &mut self,
+        now: Duration,
+        broker: i32,
+        mut report: Report,
+        leads: impl Fn(PartitionKey) -> bool,
+    ) {
         let topics = std::mem::take(&mut report.topics);
         let replicas = topics.iter().flat_map(|topic| {
             topic
                 .replicas
                 .iter()
-                .map(|one| (Key::new(topic.id, one.partition), *one))
+                .map(|one| (PartitionKey::new(topic.id, one.partition), *one))
         });
         let replicas: BTreeMap<_, _> = replicas.map(|(key, one)| (key, (one, leads(key)))).collect();
         report.shard_count = report.shard_count.min(SHARDS_MAX);
@@ -108,7 +114,7 @@ impl Meters {
             .iter()
             .flat_map(|earlier| &earlier.replicas)
             .filter(|(key, _)| !replicas.contains_key(key));
-        let meter = Meter {
+        let meter = BrokerMeter {
             vanished: vanished.map(|(key, (one, _))| (*key, one.bytes)).collect(),
             copying: copying.map(|(key, _)| *key).collect(),
             first_at: earlier.map_or(now, |earlier| earlier.first_at),
@@ -119,7 +125,7 @@ impl Meters {
         self.brokers.insert(broker, meter);
     }
 
-    fn add_flow(&mut self, key: Key, broker: i32, flow: Flow) {
+    fn add_flow(&mut self, key: PartitionKey, broker: i32, flow: Flow) {
         let window = self.timing.window.as_secs_f64();
         let flows = self.flows.entry((key, broker)).or_default();
         match flows.last_mut() {
@@ -154,23 +160,23 @@ impl Meters {
     }
 
     /// The last report, however old.
-    pub fn last(&self, broker: i32) -> Option<&Meter> {
+    pub fn last(&self, broker: i32) -> Option<&BrokerMeter> {
         self.brokers.get(&broker)
     }
 
-    pub fn fresh(&self, now: Duration, broker: i32) -> Option<&Meter> {
+    pub fn fresh(&self, now: Duration, broker: i32) -> Option<&BrokerMeter> {
         self.last(broker)
             .filter(|meter| now.saturating_sub(meter.at) <= self.timing.report_age_max())
     }
 
     /// A replica that a report leaves out is empty.
-    pub fn replica(&self, broker: i32, key: Key) -> ReplicaReport {
+    pub fn replica(&self, broker: i32, key: PartitionKey) -> ReplicaReport {
         let found = self.last(broker).and_then(|meter| meter.replicas.get(&key));
         found.map(|(replica, _)| *replica).unwrap_or_default()
     }
 
     /// A replica has left a log directory of the broker. Returns its size, also if a report has come since its removal.
-    pub fn remove(&mut self, now: Duration, broker: i32, key: Key) -> u64 {
+    pub fn remove(&mut self, now: Duration, broker: i32, key: PartitionKey) -> u64 {
         let vanished = self.last(broker).and_then(|meter| meter.vanished.get(&key));
         let bytes = vanished
             .copied()
@@ -182,20 +188,20 @@ impl Meters {
     }
 
     /// The broker begins the replica anew. Its last report may show an earlier one, which would look like a finished copy.
-    pub fn begin_replica(&mut self, broker: i32, key: Key) {
+    pub fn begin_replica(&mut self, broker: i32, key: PartitionKey) {
         if let Some(meter) = self.brokers.get_mut(&broker) {
             meter.replicas.remove(&key);
         }
     }
 
     /// Whether the broker is copying its replica to another of its log directories.
-    pub fn is_copying_inside(&self, now: Duration, broker: i32, key: Key) -> bool {
+    pub fn is_copying_inside(&self, now: Duration, broker: i32, key: PartitionKey) -> bool {
         self.fresh(now, broker)
             .is_some_and(|meter| meter.copying.contains(&key))
     }
 
     /// The broker's copy between its log directories has ended, although its last report has it.
-    pub fn end_copy(&mut self, broker: i32, key: Key) {
+    pub fn end_copy(&mut self, broker: i32, key: PartitionKey) {
         if let Some(meter) = self.brokers.get_mut(&broker) {
             meter.copying.remove(&key);
         }
@@ -203,7 +209,7 @@ impl Meters {
 
     /// The size of the largest replica, which a new one reaches sooner or later, also if it begins at the tiered end. Those that are
     /// out of sync may have stopped before retention has shrunk the others.
-    pub fn bytes(&self, key: Key, partition: &PartitionFacts) -> u64 {
+    pub fn bytes(&self, key: PartitionKey, partition: &PartitionFacts) -> u64 {
         let largest = |brokers: &[i32]| {
             brokers
                 .iter()
@@ -218,7 +224,7 @@ impl Meters {
     }
 
     /// Each broker's part is a mean over the window that ends with its last report.
-    pub fn traffic(&self, now: Duration, key: Key) -> Traffic {
+    pub fn traffic(&self, now: Duration, key: PartitionKey) -> Traffic {
         let mut traffic = Traffic::default();
         for ((_, broker), flows) in self.flows.range((key, i32::MIN)..=(key, i32::MAX)) {
             let Some(meter) = self.last(*broker) else {
@@ -248,7 +254,7 @@ impl Meters {
     }
 }
 
-impl Meter {
+impl BrokerMeter {
     /// The position of a log directory's file system in the report. A directory without an id yet is probably on the first one.
     pub fn file_system(&self, directory: DirectoryId) -> Option<usize> {
         let is_unnamed = directory.is_reserved() && directory != DirectoryId::LOST;
@@ -270,9 +276,9 @@ mod tests {
     use super::*;
     use crate::report::TopicReport;
 
-    const KEY: Key = Key::new(Uuid::from_u128(7), 0);
+    const KEY: PartitionKey = PartitionKey::new(Uuid::from_u128(7), 0);
 
-    fn add(meters: &mut Meters, seconds: u64, broker: i32, bytes_in: u64, bytes_out: u64) {
+    fn add(meters: &mut LoadMeters, seconds: u64, broker: i32, bytes_in: u64, bytes_out: u64) {
         let replicas = vec![ReplicaReport {
             bytes_in,
             bytes_out,
@@ -288,7 +294,7 @@ mod tests {
         meters.add(Duration::from_secs(seconds), broker, report, |_| broker == 1);
     }
 
-    fn rates(meters: &Meters, seconds: u64) -> [f64; 3] {
+    fn rates(meters: &LoadMeters, seconds: u64) -> [f64; 3] {
         let traffic = meters.traffic(Duration::from_secs(seconds), KEY);
         [
             traffic.produced,
@@ -301,7 +307,7 @@ mod tests {
     /// Breaks in production: all that a broker has counted since its start looks like a burst, or a reopened log like a huge one.
     #[test]
     fn counters_that_begin_anywhere_and_reset_give_a_steady_rate() {
-        let mut meters = Meters::default();
+        let mut meters = LoadMeters::default();
         add(&mut meters, 0, 1, 1 << 40, 1 << 41);
         assert_eq!(rates(&meters, 0), [0.0; 3]);
         add(&mut meters, 30, 1, (1 << 40) + 3000, (1 << 41) + 6000);
@@ -312,7 +318,7 @@ mod tests {
     /// Breaks in production: a partition looks idle after its leader has changed, or stays busy for ever after its broker has died.
     #[test]
     fn the_traffic_of_all_brokers_in_the_window_adds_up() {
-        let mut meters = Meters::default();
+        let mut meters = LoadMeters::default();
         for seconds in (0..=900).step_by(30) {
             add(&mut meters, seconds, 1, 100 * seconds.min(600), 0);
             add(&mut meters, seconds, 2, 100 * seconds.saturating_sub(600), 0);

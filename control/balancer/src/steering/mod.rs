@@ -1,7 +1,7 @@
 //! Steers a cluster towards the goals of the planner: decides when to plan, and which steps start and end.
 //!
 //! The caller passes on the brokers' reports, and calls [`Balancer::turn`] after each round of them and after each change of the
-//! metadata. Whatever must survive a change of the controller is in the metadata. A new balancer only waits longer, and forgets rests.
+//! metadata. Whatever must survive a change of the controller is in the metadata. A new balancer only waits longer, and forgets cooldowns.
 //!
 //! W is `ringlog.balance.window.ms`. The property tests check these invariants at each step, and each has a planted bug.
 //!
@@ -14,32 +14,32 @@
 //! - **ENDS.** A move finishes, or is cancelled with a reason. A goal that is out of reach is an obstacle, and causes no loop.
 //! - **OPERATOR.** The balancer cancels only its own moves. A partition that an operator has assigned or excluded moves only for healing or
 //!   a decommission.
-//! - **CALM.** Racks, leaders and load wait until all brokers have been up for W. The other goals never wait for that.
-//! - **STORM.** A replica is replaced only after `dead.ms`, and not while more than a third of the brokers or a whole rack is down. A new
+//! - **STABLE.** Racks, leaders and load wait until all brokers have been up for W. The other goals never wait for that.
+//! - **OUTAGE.** A replica is replaced only after `dead.ms`, and not while more than a third of the brokers or a whole rack is down. A new
 //!   balancer counts from its own start.
 //! - **FRESH.** Running moves count as done. A broker without a recent report gets no replica, and one that lags gets no more load.
-//! - **REST.** Evening begins when a load has been 20 % from its share for W, and ends within 10 %. It copies no partition that has moved
-//!   in the last 36 W.
+//! - **COOLDOWN.** Rebalancing begins when a load has been 20 % from its share for W, and ends within 10 %. It copies no partition that
+//!   has moved in the last 36 W.
 
 mod action;
-mod agenda;
 mod balancer;
-mod census;
+mod cluster_state;
 mod description;
+mod disk_usage;
 mod history;
 mod key;
-mod latches;
+mod liveness;
 mod meters;
 mod orders;
-mod presence;
+mod planning;
 mod queue;
 mod rejections;
-mod room;
+mod replica_summary;
 mod running;
-mod situation;
+mod scheduler;
 mod slots;
-mod survey;
 mod timing;
+mod triggers;
 mod view;
 
 pub use self::balancer::Balancer;

@@ -8,11 +8,11 @@ use config::{BalanceGoal, BalanceMode, Decommission, DecommissionedDirectory};
 use types::{BrokerId, DirectoryId, ErrorCode, Refusal, printable};
 
 use super::action::Orders;
-use super::census::Census;
+use super::cluster_state::Delays;
 use super::description::may_hold_metadata_log;
-use super::room::Room;
-use super::situation::Delays;
-use super::view::{Memory, View};
+use super::disk_usage::DiskUsage;
+use super::replica_summary::ReplicaSummary;
+use super::view::{Observations, View};
 use crate::api::Selection;
 use crate::facts::Facts;
 use crate::layout::Move;
@@ -21,10 +21,10 @@ use crate::obstacle::{Cause, Obstacle};
 pub(super) fn decommission(
     now: Duration,
     facts: &Facts,
-    memory: &Memory,
+    observed: &Observations,
     selection: &Selection,
 ) -> Result<Orders, Refusal> {
-    let mut known = Census::of(facts).holders;
+    let mut known = ReplicaSummary::of(facts).holders;
     known.extend(facts.brokers.iter().map(|broker| broker.id));
     let whole = |id: i32, is_by_range| Decommission {
         broker: BrokerId(id),
@@ -56,7 +56,7 @@ pub(super) fn decommission(
         }
         Selection::Directory { broker, path } => orders
             .added
-            .extend(of_directory(now, facts, memory, *broker, path)?),
+            .extend(of_directory(now, facts, observed, *broker, path)?),
     }
     for order in &orders.added {
         let id = order.broker.0;
@@ -68,12 +68,12 @@ pub(super) fn decommission(
         }
     }
     if orders.added.iter().any(|order| !facts.is_leaving(order.broker.0)) {
-        orders.warnings = rehearse(now, &with_orders(facts, &orders), memory, &orders)?;
+        orders.warnings = dry_run(now, &with_orders(facts, &orders), observed, &orders)?;
     }
     if let Selection::Directory { broker, path } = selection
         && !facts.is_leaving(*broker)
-        && memory.meters.last(*broker).is_some()
-        && may_hold_metadata_log(facts, memory, *broker, path)
+        && observed.meters.last(*broker).is_some()
+        && may_hold_metadata_log(facts, observed, *broker, path)
     {
         orders.warnings.push(format!(
             "{} holds the metadata log of broker {broker}, which does not move. Keep the directory first in log.dirs, also when it \
@@ -124,14 +124,14 @@ fn ordered_directory<'a>(facts: &'a Facts, broker: i32, path: &str) -> Option<&'
 fn of_directory(
     now: Duration,
     facts: &Facts,
-    memory: &Memory,
+    observed: &Observations,
     broker: i32,
     path: &str,
 ) -> Result<Option<Decommission>, Refusal> {
     if ordered_directory(facts, broker, path).is_some() {
         return Ok(None);
     }
-    let Some(meter) = memory.meters.fresh(now, broker) else {
+    let Some(meter) = observed.meters.fresh(now, broker) else {
         return Err(match facts.broker(broker).filter(|one| one.is_active()) {
             Some(one) if one.knows_balancer => no_report(),
             Some(_) => older_broker(broker),
@@ -216,7 +216,12 @@ fn with_orders(facts: &Facts, orders: &Orders) -> Facts {
 }
 
 /// Plans all decommissions of `facts`, because they share the remaining brokers. Returns the warnings.
-fn rehearse(now: Duration, facts: &Facts, memory: &Memory, orders: &Orders) -> Result<Vec<String>, Refusal> {
+fn dry_run(
+    now: Duration,
+    facts: &Facts,
+    observed: &Observations,
+    orders: &Orders,
+) -> Result<Vec<String>, Refusal> {
     let mut staying = facts.brokers.iter().filter(|broker| !facts.is_leaving(broker.id));
     check_broker_count(facts, staying.clone().count())?;
     if let Some(older) = staying.find(|broker| !broker.knows_balancer) {
@@ -225,12 +230,12 @@ fn rehearse(now: Duration, facts: &Facts, memory: &Memory, orders: &Orders) -> R
     let view = View::new(
         now,
         facts,
-        Census::of(facts),
-        memory,
+        ReplicaSummary::of(facts),
+        observed,
         BalanceMode::Off,
         Delays::Kept,
     );
-    let plan = view.plan(&Room::of(&view), view.upkeep());
+    let plan = view.plan(&DiskUsage::of(&view), view.balancer_goals());
     let mut warnings = Vec::new();
     for obstacle in plan
         .obstacles

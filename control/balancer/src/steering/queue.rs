@@ -6,14 +6,14 @@ use config::{BalanceChange, BalanceGoal, MoveMark};
 
 use super::action::Step;
 use super::description;
-use super::key::Key;
-use super::room::Room;
-use super::slots::{Lane, Slots, lanes};
-use super::view::{Memory, View, targets};
+use super::disk_usage::DiskUsage;
+use super::key::PartitionKey;
+use super::slots::{SlotPool, Slots, pools};
+use super::view::{Observations, View, targets};
 use crate::api::{STEPS_LISTED_MAX, Steps};
 use crate::facts::{Facts, PartitionFacts, TopicFacts};
 use crate::goal::{fill_percent, is_required};
-use crate::layout::{Move, Rest, Standing};
+use crate::layout::{Availability, Cooldown, Move};
 
 #[derive(Default)]
 pub(super) struct Queue {
@@ -42,11 +42,11 @@ const LEADER_CHANGES_MAX: usize = 50;
 /// The state of one pass over the queue.
 struct Dispatch<'v, 'a> {
     view: &'v View<'a>,
-    room: &'v mut Room,
+    disk_usage: &'v mut DiskUsage,
     slots: Slots,
-    /// For each lane, the fewest copies among the steps that wait for it.
-    reserved: BTreeMap<Lane, usize>,
-    started: BTreeSet<Key>,
+    /// For each pool, the fewest copies among the steps that wait for it.
+    reserved: BTreeMap<SlotPool, usize>,
+    started: BTreeSet<PartitionKey>,
     leader_change_count: usize,
 }
 
@@ -89,7 +89,7 @@ impl Queue {
         self.entries.is_empty()
     }
 
-    pub fn summary(&self, facts: &Facts, memory: &Memory) -> Steps {
+    pub fn summary(&self, facts: &Facts, observed: &Observations) -> Steps {
         let first = self.entries.iter().take(STEPS_LISTED_MAX);
         Steps {
             count: self.entries.len(),
@@ -98,16 +98,16 @@ impl Queue {
                 .iter()
                 .fold(0, |sum, entry| sum.saturating_add(entry.planned.bytes)),
             first: first
-                .map(|entry| description::of_planned(facts, memory, &entry.planned, &entry.mark))
+                .map(|entry| description::of_planned(facts, observed, &entry.planned, &entry.mark))
                 .collect(),
         }
     }
 
     /// Returns the steps that start now, and whether any step no longer fits the cluster.
-    pub fn dispatch(&mut self, view: &View<'_>, room: &mut Room) -> (Vec<Step>, bool) {
+    pub fn dispatch(&mut self, view: &View<'_>, disk_usage: &mut DiskUsage) -> (Vec<Step>, bool) {
         let mut dispatch = Dispatch {
             view,
-            room,
+            disk_usage,
             slots: Slots::of(view),
             reserved: BTreeMap::new(),
             started: BTreeSet::new(),
@@ -115,7 +115,7 @@ impl Queue {
         };
         let (mut steps, mut has_dropped) = (Vec::new(), false);
         self.entries.retain(|entry| {
-            // Most entries end here, without a look at their partition.
+            // Most entries end here, without a lookup of their partition.
             let planned_bytes = entry.planned.bytes / targets(&entry.mark).len().max(1) as u64;
             if !dispatch.has_slots(entry, None, planned_bytes) {
                 dispatch.reserve(entry, None);
@@ -144,18 +144,18 @@ impl Dispatch<'_, '_> {
         if targets(&entry.mark).is_empty() {
             return self.leader_change_count < LEADER_CHANGES_MAX;
         }
-        let is_reserved = |(lane, _)| {
+        let is_reserved = |(pool, _)| {
             self.reserved
-                .get(&lane)
+                .get(&pool)
                 .is_some_and(|copies| *copies < entry.copies)
         };
-        self.slots.admits(&entry.mark, leader, bytes) && !lanes(&entry.mark, leader).any(is_reserved)
+        self.slots.admits(&entry.mark, leader, bytes) && !pools(&entry.mark, leader).any(is_reserved)
     }
 
     /// A step that needs slots on several brokers would otherwise lose each one to a less urgent step.
     fn reserve(&mut self, entry: &Entry, leader: Option<i32>) {
-        for (lane, _) in lanes(&entry.mark, leader).filter(|_| entry.copies < usize::MAX) {
-            self.reserved.entry(lane).or_insert(entry.copies);
+        for (pool, _) in pools(&entry.mark, leader).filter(|_| entry.copies < usize::MAX) {
+            self.reserved.entry(pool).or_insert(entry.copies);
         }
     }
 
@@ -174,8 +174,8 @@ impl Dispatch<'_, '_> {
         }
         let percent = fill_percent(view.facts.settings.disk_percent, mark.goal);
         let has_room = |place| {
-            self.room.has_room(
-                &view.memory.meters,
+            self.disk_usage.has_room(
+                &view.observed.meters,
                 place,
                 bytes.saturating_add(growth_bytes),
                 percent,
@@ -185,7 +185,8 @@ impl Dispatch<'_, '_> {
             .iter()
             .map(|place| place.broker.0)
             .chain(entry.new_leader());
-        let lags = !is_required(mark.goal) && receivers.any(|id| view.standing(id) == Standing::Lagging);
+        let lags =
+            !is_required(mark.goal) && receivers.any(|id| view.availability(id) == Availability::Lagging);
         match targets(mark).iter().all(has_room) && !lags {
             true => Verdict::Start,
             false => Verdict::Drop,
@@ -205,13 +206,13 @@ impl Dispatch<'_, '_> {
             .replicas
             .iter()
             .all(|id| view.is_in_sync(partition, *id));
-        let is_pinned = view.rest(topic, partition.index) == Rest::Pinned;
+        let is_pinned = view.cooldown(topic, partition.index) == Cooldown::Pinned;
         is_unchanged && (is_required(goal) || !is_pinned) && (is_in_sync || goal < BalanceGoal::Racks)
     }
 
     /// The bytes of one replica, and its growth during a move.
-    fn sizes(&self, key: Key, partition: &PartitionFacts) -> (u64, u64) {
-        let meters = &self.view.memory.meters;
+    fn sizes(&self, key: PartitionKey, partition: &PartitionFacts) -> (u64, u64) {
+        let meters = &self.view.observed.meters;
         let bytes = meters.bytes(key, partition);
         (
             bytes,
@@ -224,8 +225,8 @@ impl Dispatch<'_, '_> {
         let (view, mark) = (self.view, &entry.mark);
         let (bytes, growth_bytes) = self.sizes(entry.key(), partition);
         for place in targets(mark) {
-            self.room.arrive(
-                &view.memory.meters,
+            self.disk_usage.arrive(
+                &view.observed.meters,
                 (place.broker.0, place.directory),
                 bytes,
                 growth_bytes,
@@ -236,7 +237,7 @@ impl Dispatch<'_, '_> {
             false => self.slots.take(mark, partition.leader, bytes, |_| bytes),
         }
         self.started.insert(entry.key());
-        let mut status = description::of_planned(view.facts, view.memory, &entry.planned, mark);
+        let mut status = description::of_planned(view.facts, view.observed, &entry.planned, mark);
         status.bytes = bytes.saturating_mul(targets(mark).len() as u64);
         Step {
             topic_id: entry.planned.topic_id,
@@ -248,8 +249,8 @@ impl Dispatch<'_, '_> {
 }
 
 impl Entry {
-    fn key(&self) -> Key {
-        Key::new(self.planned.topic_id, self.planned.index)
+    fn key(&self) -> PartitionKey {
+        PartitionKey::new(self.planned.topic_id, self.planned.index)
     }
 
     fn new_leader(&self) -> Option<i32> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use config::BalanceGoal;
 
 use super::action::Step;
-use super::key::Key;
+use super::key::PartitionKey;
 use super::timing::Timing;
 use crate::facts::Facts;
 use crate::obstacle::{Cause, Obstacles};
@@ -15,7 +15,7 @@ use crate::obstacle::{Cause, Obstacles};
 const LASTING_COUNT: u32 = 5;
 
 #[derive(Default)]
-pub(super) struct Rejections(BTreeMap<Key, Attempt>);
+pub(super) struct Rejections(BTreeMap<PartitionKey, Attempt>);
 
 /// The last step that was sent for a partition.
 struct Attempt {
@@ -36,7 +36,7 @@ impl Rejections {
             .retain(|_, attempt| attempt.answer.is_some() && now.saturating_sub(attempt.at) < age_max);
     }
 
-    pub fn requested(&mut self, now: Duration, key: Key, step: &Step) {
+    pub fn requested(&mut self, now: Duration, key: PartitionKey, step: &Step) {
         let attempt = Attempt {
             topic: step.status.topic.clone(),
             goal: step.mark.goal,
@@ -47,7 +47,7 @@ impl Rejections {
         self.0.insert(key, attempt);
     }
 
-    pub fn rejected(&mut self, key: Key, answer: &str) {
+    pub fn rejected(&mut self, key: PartitionKey, answer: &str) {
         if let Some(attempt) = self.0.get_mut(&key) {
             attempt.count = attempt.count.saturating_add(1);
             attempt.answer = Some(answer.to_owned());

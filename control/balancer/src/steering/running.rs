@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use config::{BalanceChange, BalanceGoal, MoveMark, ReplicaPlace};
 
-use super::census::Marked;
-use super::key::Key;
-use super::room::{Room, Volume, volume};
+use super::disk_usage::{DiskUsage, Volume, volume};
+use super::key::PartitionKey;
+use super::replica_summary::MarkedMove;
 use super::view::{View, targets};
 use crate::planted::{self, Bug};
 
 #[derive(Default)]
-pub(super) struct Running {
+pub(super) struct RunningMoves {
     /// By partition and target.
-    copies: BTreeMap<(Key, i32), Progress>,
+    copies: BTreeMap<(PartitionKey, i32), Progress>,
 }
 
 struct Progress {
@@ -28,17 +28,17 @@ struct Progress {
 }
 
 pub(super) struct Cancellation {
-    pub key: Key,
+    pub key: PartitionKey,
     pub reason: String,
-    /// The broker that has to rest.
+    /// The broker that gets a cooldown.
     pub failed_target: Option<i32>,
 }
 
-impl Running {
+impl RunningMoves {
     /// Returns whether any move has ended.
     pub fn follow(&mut self, view: &View<'_>) -> bool {
         let mut earlier = std::mem::take(&mut self.copies);
-        for (key, marked) in &view.census.marked {
+        for (key, marked) in &view.summary.marked {
             for target in targets(marked.mark).iter().map(|place| place.broker.0) {
                 let parties = (
                     view.facts.broker(target).map(|one| one.epoch),
@@ -63,10 +63,10 @@ impl Running {
         !earlier.is_empty()
     }
 
-    pub fn cancellations(&self, view: &View<'_>, room: &Room) -> Vec<Cancellation> {
+    pub fn cancellations(&self, view: &View<'_>, disk_usage: &DiskUsage) -> Vec<Cancellation> {
         let (mut cancelled, mut others) = (Vec::new(), Vec::new());
-        for (key, marked) in &view.census.marked {
-            if view.memory.history.is_pausing(view.now, *key, view.timing) {
+        for (key, marked) in &view.summary.marked {
+            if view.observed.history.is_pausing(view.now, *key, view.timing) {
                 continue;
             }
             let mut faults = targets(marked.mark)
@@ -84,19 +84,19 @@ impl Running {
                 None => others.push((*key, *marked)),
             }
         }
-        cancelled.extend(overflows(view, room, others));
+        cancelled.extend(overflows(view, disk_usage, others));
         cancelled
     }
 
     fn fault(
         &self,
         view: &View<'_>,
-        key: Key,
-        marked: Marked<'_>,
+        key: PartitionKey,
+        marked: MarkedMove<'_>,
         place: &ReplicaPlace,
     ) -> Option<(String, Option<i32>)> {
         let id = place.broker.0;
-        if view.memory.presence.down_for(view.now, id) >= view.timing.target_down_max() {
+        if view.observed.liveness.down_for(view.now, id) >= view.timing.target_down_max() {
             return Some((format!("broker {id} is down"), Some(id)));
         }
         let is_closed = view
@@ -141,8 +141,8 @@ impl Progress {
 }
 
 /// Without a report of the source, the lags are negative, and shrink as the copy grows.
-fn lags(view: &View<'_>, key: Key, marked: Marked<'_>, target: i32) -> [i128; 2] {
-    let meters = &view.memory.meters;
+fn lags(view: &View<'_>, key: PartitionKey, marked: MarkedMove<'_>, target: i32) -> [i128; 2] {
+    let meters = &view.observed.meters;
     let copy = meters.replica(target, key);
     let lag = |source: i128, copied: i128| source - copied;
     if let BalanceChange::Directory(_) = marked.mark.change {
@@ -163,7 +163,7 @@ fn lags(view: &View<'_>, key: Key, marked: Marked<'_>, target: i32) -> [i128; 2]
 }
 
 /// Why nobody wants the move any more.
-fn obsolescence(view: &View<'_>, Marked { partition, mark, .. }: Marked<'_>) -> Option<String> {
+fn obsolescence(view: &View<'_>, MarkedMove { partition, mark, .. }: MarkedMove<'_>) -> Option<String> {
     let facts = view.facts;
     if mark.goal.mode() > facts.settings.mode {
         return Some("ringlog.balance was lowered".to_owned());
@@ -198,18 +198,22 @@ fn obsolescence(view: &View<'_>, Marked { partition, mark, .. }: Marked<'_>) -> 
 
 /// Cancels moves until no file system would pass halfway from the limit to 100 %: the least urgent first, then those with the most
 /// bytes left. A recreated replica would go on copying without its mark, and without its rate.
-fn overflows(view: &View<'_>, room: &Room, mut moves: Vec<(Key, Marked<'_>)>) -> Vec<Cancellation> {
-    let (memory, percent) = (
-        view.memory,
+fn overflows(
+    view: &View<'_>,
+    disk_usage: &DiskUsage,
+    mut moves: Vec<(PartitionKey, MarkedMove<'_>)>,
+) -> Vec<Cancellation> {
+    let (observed, percent) = (
+        view.observed,
         (f64::from(view.facts.settings.disk_percent) + 100.0) / 2.0,
     );
-    let left = |key: Key, marked: Marked<'_>, broker: i32| {
-        memory.meters.bytes(key, marked.partition) - memory.copied_bytes(key, marked, broker)
+    let left = |key: PartitionKey, marked: MarkedMove<'_>, broker: i32| {
+        observed.meters.bytes(key, marked.partition) - observed.copied_bytes(key, marked, broker)
     };
-    let arrivals = |key: Key, marked: Marked<'_>| -> Vec<(Volume, u64)> {
+    let arrivals = |key: PartitionKey, marked: MarkedMove<'_>| -> Vec<(Volume, u64)> {
         let volumes = targets(marked.mark)
             .iter()
-            .filter_map(|place| volume(&memory.meters, (place.broker.0, place.directory)));
+            .filter_map(|place| volume(&observed.meters, (place.broker.0, place.directory)));
         volumes
             .map(|volume| (volume, left(key, marked, volume.0)))
             .collect()
@@ -223,8 +227,8 @@ fn overflows(view: &View<'_>, room: &Room, mut moves: Vec<(Key, Marked<'_>)>) ->
     let (mut cancelled, mut spared) = (Vec::new(), BTreeMap::<Volume, u64>::new());
     for (_, arrivals, key) in moves {
         let mut volumes = arrivals.iter().map(|(volume, _)| *volume);
-        let Some((broker, _)) =
-            volumes.find(|volume| room.overflows(*volume, spared.get(volume).copied().unwrap_or(0), percent))
+        let Some((broker, _)) = volumes
+            .find(|volume| disk_usage.overflows(*volume, spared.get(volume).copied().unwrap_or(0), percent))
         else {
             continue;
         };

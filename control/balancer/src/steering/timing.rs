@@ -8,7 +8,7 @@ use config::BalanceSettings;
 pub(super) const DELETION: Duration = Duration::from_secs(75);
 /// A command starts its reassignments right after it has noted their throttles.
 pub(super) const THROTTLES_IDLE: Duration = Duration::from_secs(10);
-/// While moves run, their progress and their targets' disks need a closer look.
+/// While moves run, their progress and their targets' disks are checked more often.
 const BUSY_INTERVAL_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy)]
@@ -35,12 +35,12 @@ impl Timing {
         (self.report_interval() * 3).max(Duration::from_secs(10))
     }
 
-    /// Between two plans for a cluster in which nothing happens. Five looks in a window show whether an imbalance lasts.
+    /// Between two plans for a cluster in which nothing happens. Five plans in a window show whether an imbalance lasts.
     pub fn idle_interval(self) -> Duration {
         self.window / 5
     }
 
-    pub fn rest(self) -> Duration {
+    pub fn cooldown(self) -> Duration {
         self.window.saturating_mul(36)
     }
 
@@ -54,7 +54,7 @@ impl Timing {
     }
 
     /// An empty decommissioned broker is forgotten after it was down for this long.
-    pub fn forgetting(self) -> Duration {
+    pub fn unregister_delay(self) -> Duration {
         (self.window / 10).max(Duration::from_secs(1))
     }
 }

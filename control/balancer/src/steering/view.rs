@@ -4,22 +4,22 @@ use std::time::Duration;
 
 use config::{BalanceChange, BalanceMode, MoveMark, ReplicaPlace};
 
-use super::census::{Census, Marked};
+use super::cluster_state::{ClusterState, Delays};
 use super::history::{Departure, History};
-use super::key::Key;
-use super::meters::Meters;
-use super::presence::Presence;
-use super::situation::{Delays, Situation};
+use super::key::PartitionKey;
+use super::liveness::BrokerLiveness;
+use super::meters::LoadMeters;
+use super::replica_summary::{MarkedMove, ReplicaSummary};
 use super::timing::Timing;
 use crate::facts::{Facts, PartitionFacts, TopicFacts};
-use crate::layout::{Rest, Standing};
+use crate::layout::{Availability, Cooldown};
 use crate::obstacle::Cause;
 
 /// The knowledge that the metadata does not have.
 #[derive(Default)]
-pub(super) struct Memory {
-    pub meters: Meters,
-    pub presence: Presence,
+pub(super) struct Observations {
+    pub meters: LoadMeters,
+    pub liveness: BrokerLiveness,
     pub history: History,
     /// The recent ones, each with its time and its bytes.
     pub departures: Vec<(Departure, Duration, u64)>,
@@ -28,9 +28,9 @@ pub(super) struct Memory {
 pub(super) struct View<'a> {
     pub now: Duration,
     pub facts: &'a Facts,
-    pub memory: &'a Memory,
-    pub census: Census<'a>,
-    pub situation: Situation,
+    pub observed: &'a Observations,
+    pub summary: ReplicaSummary<'a>,
+    pub state: ClusterState,
     pub timing: Timing,
 }
 
@@ -38,32 +38,32 @@ impl<'a> View<'a> {
     pub fn new(
         now: Duration,
         facts: &'a Facts,
-        census: Census<'a>,
-        memory: &'a Memory,
+        summary: ReplicaSummary<'a>,
+        observed: &'a Observations,
         mode: BalanceMode,
         delays: Delays,
     ) -> View<'a> {
         View {
             now,
             facts,
-            memory,
-            situation: Situation::of(now, facts, &census, memory, mode, delays),
-            census,
+            observed,
+            state: ClusterState::of(now, facts, &summary, observed, mode, delays),
+            summary,
             timing: Timing::of(&facts.settings),
         }
     }
 
-    pub fn standing(&self, broker: i32) -> Standing {
-        match self.situation.standing(broker) {
-            Standing::Open if self.census.lagging.contains(&broker) => Standing::Lagging,
-            standing => standing,
+    pub fn availability(&self, broker: i32) -> Availability {
+        match self.state.availability(broker) {
+            Availability::Open if self.summary.lagging.contains(&broker) => Availability::Lagging,
+            availability => availability,
         }
     }
 
-    pub fn rest(&self, topic: &TopicFacts, index: i32) -> Rest {
+    pub fn cooldown(&self, topic: &TopicFacts, index: i32) -> Cooldown {
         match topic.is_excluded {
-            true => Rest::Pinned,
-            false => self.memory.history.rest(Key::new(topic.id, index)),
+            true => Cooldown::Pinned,
+            false => self.observed.history.cooldown(PartitionKey::new(topic.id, index)),
         }
     }
 
@@ -71,21 +71,24 @@ impl<'a> View<'a> {
         let has_failed = || {
             partition
                 .directory_of(broker)
-                .is_some_and(|id| self.census.failed.contains(&(broker, id)))
+                .is_some_and(|id| self.summary.failed.contains(&(broker, id)))
         };
-        partition.isr.contains(&broker) && (self.census.failed.is_empty() || !has_failed())
+        partition.isr.contains(&broker) && (self.summary.failed.is_empty() || !has_failed())
     }
 
     /// Whether a step of the partition can start. The error has a cause unless the balancer itself is busy with the partition.
     pub fn check_free(&self, topic: &TopicFacts, partition: &PartitionFacts) -> Result<(), Option<Cause>> {
-        let (key, meters) = (Key::new(topic.id, partition.index), &self.memory.meters);
+        let (key, meters) = (
+            PartitionKey::new(topic.id, partition.index),
+            &self.observed.meters,
+        );
         if !partition
             .leader
             .is_some_and(|leader| self.is_in_sync(partition, leader))
         {
             return Err(Some(Cause::NoLeader));
         }
-        if partition.mark.is_some() || self.memory.history.is_pausing(self.now, key, self.timing) {
+        if partition.mark.is_some() || self.observed.history.is_pausing(self.now, key, self.timing) {
             return Err(None);
         }
         if partition.is_reassigning()
@@ -105,7 +108,7 @@ impl<'a> View<'a> {
             return Err(Some(Cause::NoReport));
         }
         let is_whole = partition.isr.len() >= partition.replicas.len();
-        match topic.is_tiered && self.situation.is_bucket_away && is_whole {
+        match topic.is_tiered && self.state.is_bucket_away && is_whole {
             true => Err(Some(Cause::NoBucket)),
             false => Ok(()),
         }
@@ -119,9 +122,9 @@ impl<'a> View<'a> {
     }
 }
 
-impl Memory {
+impl Observations {
     /// The bytes that a place of a running move has copied.
-    pub fn copied_bytes(&self, key: Key, marked: Marked<'_>, broker: i32) -> u64 {
+    pub fn copied_bytes(&self, key: PartitionKey, marked: MarkedMove<'_>, broker: i32) -> u64 {
         let (replica, bytes) = (
             self.meters.replica(broker, key),
             self.meters.bytes(key, marked.partition),

@@ -4,7 +4,7 @@ use crate::property::{Owner, Section, int, list, long, string};
 
 pub(super) const SECTION: Section = Section {
     title: "Balancing",
-    intro: "The controller can replace dead replicas and even the load. It reads these properties from the defaults of all brokers, \
+    intro: "The controller can replace dead replicas and balance the load. It reads these properties from the defaults of all brokers, \
             or else from its own file, so give all files the same values.",
     owner: Owner::Broker,
     rows: &[
@@ -15,7 +15,7 @@ pub(super) const SECTION: Section = Section {
             .cluster_only()
             .doc(
                 "Goals of the balancer. heal: it replaces dead replicas, relieves full disks, repairs racks and gives internal topics \
-                 their replication factor. on: it also evens leaders, bytes and traffic. A decommission runs in every mode.",
+                 their replication factor. on: it also balances leaders, bytes and traffic. A decommission runs in every mode.",
             ),
         long("ringlog.balance.dead.ms")
             .default("1800000")
@@ -38,8 +38,8 @@ pub(super) const SECTION: Section = Section {
             .ms()
             .cluster_only()
             .doc(
-                "Load is a mean over this time, and is evened only after all brokers have been up for as long. A moved partition \
-                 rests for 36 times as long.",
+                "Load is a mean over this time, and is balanced only after all brokers have been up for as long. A moved partition \
+                 has a cooldown that is 36 times as long.",
             ),
         int("ringlog.balance.disk.percent")
             .default("80")

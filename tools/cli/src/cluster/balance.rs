@@ -32,7 +32,7 @@ impl Balance {
         let request = self.request();
         let switch_on = self.target.suggest(set_mode("on"));
         self.target.run(async |cluster| {
-            let look = async || {
+            let refresh = async || {
                 let answer = request.run(Context::unattended(&cluster)).await?;
                 let mut view = match self.target.json {
                     true => View::json(&answer.json),
@@ -44,7 +44,7 @@ impl Balance {
                 answer.warnings.into_iter().for_each(|warning| view.warn(warning));
                 Ok(view)
             };
-            self.watch.run(look).await
+            self.watch.run(refresh).await
         })
     }
 }

@@ -31,7 +31,7 @@ pub fn duty(settings: &BalanceSettings) -> String {
         BalanceMode::Off => "the balancer is off: it moves replicas only for a decommission".to_owned(),
         BalanceMode::Heal => format!("the balancer heals: {healing}, and repairs racks"),
         BalanceMode::On => {
-            format!("the balancer is on: {healing}, repairs racks, and evens leaders, bytes and traffic")
+            format!("the balancer is on: {healing}, repairs racks, and balances leaders, bytes and traffic")
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use balancer::{Layout, Move, Standing};
+use balancer::{Availability, Layout, Move};
 use config::BalanceMode;
 
 use crate::number;
@@ -27,7 +27,7 @@ pub fn refill(layout: &Layout, drained: &[i32], mode: BalanceMode) -> Option<Str
     let is_open = |id: &&i32| {
         layout
             .broker(**id)
-            .is_some_and(|broker| broker.standing == Standing::Open)
+            .is_some_and(|broker| broker.availability == Availability::Open)
     };
     let broker = drained
         .iter()

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use balancer::{Broker, Freedom, Layout, Partition, Standing};
+use balancer::{Availability, Broker, Layout, Mobility, Partition};
 use client::{AskError, Cluster, refused, retry};
 use config::BalanceMode;
 use net::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
@@ -64,17 +64,17 @@ pub async fn layout(
     let known = cluster.topics(None).await?;
     let brokers = cluster.metadata(Some(&[])).await?.brokers;
     let status = balance::glance(cluster).await.unwrap_or_default();
-    let standing = |id| {
+    let availability = |id| {
         let is_cordoned = disks.get(&id).is_some_and(|stored| stored.is_cordoned);
         match is_cordoned || Place::whole(id).order(&status).is_some() {
-            true => Standing::Cordoned,
-            false => Standing::Open,
+            true => Availability::Cordoned,
+            false => Availability::Open,
         }
     };
     let brokers = brokers.iter().map(|broker| Broker {
         id: broker.node_id.0,
         rack: broker.rack.as_ref().map(|rack| rack.to_string()),
-        standing: standing(broker.node_id.0),
+        availability: availability(broker.node_id.0),
         ..Broker::default()
     });
     let brokers = brokers.collect();
@@ -86,10 +86,10 @@ pub async fn layout(
             let bytes = after.get(&key).copied().unwrap_or(0);
             // retention and compaction shrink logs, which is no traffic
             let grown = bytes.saturating_sub(before.get(&key).copied().unwrap_or(bytes));
-            let freedom = match (is_asked && !moving.contains(&key), is_healthy(partition)) {
-                (false, _) => Freedom::Fixed,
-                (true, false) => Freedom::IfNeeded,
-                (true, true) => Freedom::Any,
+            let mobility = match (is_asked && !moving.contains(&key), is_healthy(partition)) {
+                (false, _) => Mobility::Fixed,
+                (true, false) => Mobility::IfNeeded,
+                (true, true) => Mobility::Any,
             };
             partitions.push(Partition {
                 topic: topic.name.clone(),
@@ -103,7 +103,7 @@ pub async fn layout(
                     .collect(),
                 bytes,
                 bytes_per_second: grown as f64 / seconds,
-                freedom,
+                mobility,
                 ..Partition::default()
             });
         }

@@ -5,7 +5,7 @@ use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use balancer::assignment::Assignment;
-use balancer::{BalanceRequest, Broker, Freedom, Goal, Layout, Load, Plan, Scope};
+use balancer::{BalanceRequest, Broker, Goal, Layout, Load, Mobility, Plan, Scope};
 use client::Cluster;
 use serde_json::{Value, json};
 use types::LeanCollect;
@@ -101,7 +101,7 @@ impl Propose {
             } else {
                 Scope::Needed
             },
-            upkeep: None,
+            balancer_goals: None,
         };
         // A plan for ten thousand partitions takes seconds, and the console's thread serves other users meanwhile.
         let planned = reactor::background_low_priority(move || {
@@ -134,7 +134,7 @@ impl Propose {
             .partitions
             .iter()
             .filter(|found| self.topic.contains(&found.topic));
-        if let Some(moving) = named.find(|found| found.freedom == Freedom::Fixed) {
+        if let Some(moving) = named.find(|found| found.mobility == Mobility::Fixed) {
             let (topic, index) = (&moving.topic, moving.index);
             return Err(Error::Usage(format!(
                 "{topic}-{index} is already moving: wait until `ringlog reassign --status` shows no move of it, or use --cancel"

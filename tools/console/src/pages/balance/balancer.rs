@@ -149,7 +149,7 @@ fn mode_dialog(visit: &Visit, mode: BalanceMode) -> Markup {
     let fields = html! {
         p { code { "off" } " moves replicas only for a decommission, and cancels the balancer's other moves." }
         p { code { "heal" } " also replaces the replicas of dead brokers and disks, relieves full disks, and repairs racks." }
-        p { code { "on" } " also evens leaders, bytes and traffic." }
+        p { code { "on" } " also balances leaders, bytes and traffic." }
         (form::field("Mode", choice, "It applies to the whole cluster at once."))
     };
     let action = Action::new("Change mode", Link::to("balancer-mode")).primary();

@@ -1,4 +1,4 @@
-//! The section Balance: the load of the brokers, the reassignments that even it out, and the balancer that does so by itself.
+//! The section Balance: the load of the brokers, the reassignments that spread it, and the balancer that does so by itself.
 
 mod balancer;
 mod changes;

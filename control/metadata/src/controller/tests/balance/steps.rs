@@ -83,7 +83,7 @@ fn a_target_keeps_the_copies_and_names_only_open_places() {
     assert_eq!(leaderless, Err(ErrorCode::LeaderNotAvailable));
 }
 
-/// Breaks in production: evening the load puts two replicas into one rack, or a dead rack can never be replaced.
+/// Breaks in production: balancing the load puts two replicas into one rack, or a dead rack can never be replaced.
 #[test]
 fn only_healing_and_decommissions_lose_a_rack() {
     let mut cluster = Cluster::new(0, "ringlog.balance=on");

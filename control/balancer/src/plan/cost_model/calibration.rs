@@ -4,7 +4,7 @@
 //! while the cluster grows, so it cannot have such a threshold: on each side, it would undo the moves of the other. All its measures
 //! always decide, and they fade instead. Bytes and traffic have a least scale, and a replica counts the less the larger it is.
 
-use super::{BYTES, HostGauges, LEADERS, REPLICAS, SCALES_MIN, Scales, TRAFFIC};
+use super::{BYTES, CostModel, HostGauges, LEADERS, REPLICAS, SCALES_MIN, TRAFFIC};
 use crate::plan::draft::Draft;
 use crate::plan::gauge::Gauge;
 
@@ -21,7 +21,7 @@ const LEADERS_WEIGHT: f64 = 0.2;
 /// Above 1, so that a leader leaves a crowded core even if its broker then leads one too few. A second step makes up for that.
 const SHARD_WEIGHT: f64 = 1.5;
 
-impl Scales {
+impl CostModel {
     pub(super) fn calibrate_for_command(&mut self, members: &[usize], sums: &[f64; 4]) {
         let [has_bytes, has_traffic] =
             [BYTES, TRAFFIC].map(|measure| sums[measure] >= COMMAND_SUMS_MIN[measure]);
@@ -44,7 +44,7 @@ impl Scales {
         }
     }
 
-    pub(super) fn calibrate_for_upkeep(&mut self, draft: &Draft<'_>, members: &[usize], by_cores: &[f64]) {
+    pub(super) fn calibrate_for_balancer(&mut self, draft: &Draft<'_>, members: &[usize], by_cores: &[f64]) {
         // Small replicas are measured against all replicas, so that a few of them among large ones count for little.
         let replica_count = draft.slots.iter().map(Vec::len).sum::<usize>() as f64;
         self.means[REPLICAS] = replica_count / members.len().max(1) as f64;

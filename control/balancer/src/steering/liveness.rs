@@ -5,20 +5,20 @@ use std::time::Duration;
 
 use types::DirectoryId;
 
-use super::census::Census;
+use super::replica_summary::ReplicaSummary;
 use crate::facts::Facts;
 
 /// A return is brief below this part of `ringlog.balance.dead.ms`: five minutes by default.
 const BRIEF_RETURN_PART: u32 = 6;
 
 #[derive(Default)]
-pub(super) struct Presence {
-    brokers: BTreeMap<i32, Life>,
+pub(super) struct BrokerLiveness {
+    brokers: BTreeMap<i32, BrokerUptime>,
     /// Since when each log directory has been offline.
     failed: BTreeMap<(i32, DirectoryId), Duration>,
 }
 
-struct Life {
+struct BrokerUptime {
     /// `None`: the broker is not registered.
     epoch: Option<i64>,
     registered_at: Duration,
@@ -29,60 +29,60 @@ struct Life {
     absences: Duration,
 }
 
-impl Presence {
-    pub fn follow(&mut self, now: Duration, facts: &Facts, census: &Census<'_>) {
+impl BrokerLiveness {
+    pub fn follow(&mut self, now: Duration, facts: &Facts, summary: &ReplicaSummary<'_>) {
         self.brokers
-            .retain(|id, _| facts.broker(*id).is_some() || census.holders.contains(id));
+            .retain(|id, _| facts.broker(*id).is_some() || summary.holders.contains(id));
         for id in facts
             .brokers
             .iter()
             .map(|broker| broker.id)
-            .chain(census.holders.iter().copied())
+            .chain(summary.holders.iter().copied())
         {
             let broker = facts.broker(id);
             let (epoch, is_down) = (
                 broker.map(|one| one.epoch),
                 broker.is_none_or(|one| one.is_fenced),
             );
-            let life = self.brokers.entry(id).or_insert(Life {
+            let uptime = self.brokers.entry(id).or_insert(BrokerUptime {
                 epoch,
                 registered_at: now,
                 is_down,
                 since: now,
                 absences: Duration::ZERO,
             });
-            if life.epoch != epoch {
-                (life.epoch, life.registered_at) = (epoch, now);
+            if uptime.epoch != epoch {
+                (uptime.epoch, uptime.registered_at) = (epoch, now);
             }
-            if life.is_down != is_down {
-                let lasted = now.saturating_sub(life.since);
-                if life.is_down {
-                    life.absences += lasted;
+            if uptime.is_down != is_down {
+                let lasted = now.saturating_sub(uptime.since);
+                if uptime.is_down {
+                    uptime.absences += lasted;
                 } else if lasted >= facts.settings.dead / BRIEF_RETURN_PART {
-                    life.absences = Duration::ZERO;
+                    uptime.absences = Duration::ZERO;
                 }
-                (life.is_down, life.since) = (is_down, now);
+                (uptime.is_down, uptime.since) = (is_down, now);
             }
         }
-        self.failed.retain(|place, _| census.failed.contains(place));
-        for place in &census.failed {
+        self.failed.retain(|place, _| summary.failed.contains(place));
+        for place in &summary.failed {
             self.failed.entry(*place).or_insert(now);
         }
     }
 
     /// Zero if the broker is up. Brief returns do not restart this time, or a broker that flaps would never be replaced.
     pub fn down_for(&self, now: Duration, broker: i32) -> Duration {
-        let life = self.brokers.get(&broker).filter(|life| life.is_down);
-        life.map_or(Duration::ZERO, |life| {
-            life.absences + now.saturating_sub(life.since)
+        let uptime = self.brokers.get(&broker).filter(|uptime| uptime.is_down);
+        uptime.map_or(Duration::ZERO, |uptime| {
+            uptime.absences + now.saturating_sub(uptime.since)
         })
     }
 
     /// The time since the broker was fenced or unfenced, or has registered.
     pub fn unchanged_for(&self, now: Duration, broker: i32) -> Duration {
-        let life = self.brokers.get(&broker);
-        life.map_or(Duration::ZERO, |life| {
-            now.saturating_sub(life.since.max(life.registered_at))
+        let uptime = self.brokers.get(&broker);
+        uptime.map_or(Duration::ZERO, |uptime| {
+            now.saturating_sub(uptime.since.max(uptime.registered_at))
         })
     }
 

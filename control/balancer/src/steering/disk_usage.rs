@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use config::{BalanceChange, ReplicaPlace};
 use types::DirectoryId;
 
-use super::key::Key;
-use super::meters::Meters;
+use super::key::PartitionKey;
+use super::meters::LoadMeters;
 use super::timing::DELETION;
 use super::view::View;
 use crate::facts::PartitionFacts;
@@ -20,14 +20,14 @@ use crate::layout::FileSystem;
 pub(super) type Volume = (i32, usize);
 
 #[derive(Default)]
-pub(super) struct Room {
+pub(super) struct DiskUsage {
     /// With the part of `arriving_bytes` that is only an estimate of growth.
     systems: BTreeMap<Volume, (FileSystem, u64)>,
 }
 
-impl Room {
-    pub fn of(view: &View<'_>) -> Room {
-        let (mut room, meters) = (Room::default(), &view.memory.meters);
+impl DiskUsage {
+    pub fn of(view: &View<'_>) -> DiskUsage {
+        let (mut disk_usage, meters) = (DiskUsage::default(), &view.observed.meters);
         for broker in &view.facts.brokers {
             let reported = meters
                 .last(broker.id)
@@ -39,22 +39,22 @@ impl Room {
                     used_bytes: report.used_bytes,
                     ..FileSystem::default()
                 };
-                room.systems.insert((broker.id, position), (system, 0));
+                disk_usage.systems.insert((broker.id, position), (system, 0));
             }
         }
         for (topic, partition) in view.facts.partitions() {
-            room.add_partition(view, Key::new(topic.id, partition.index), partition);
+            disk_usage.add_partition(view, PartitionKey::new(topic.id, partition.index), partition);
         }
-        for (departure, at, bytes) in &view.memory.departures {
+        for (departure, at, bytes) in &view.observed.departures {
             let reported_at = meters.last(departure.broker).map(|meter| meter.at);
             if reported_at < Some(*at + DELETION) {
-                room.leave(meters, (departure.broker, departure.directory), *bytes);
+                disk_usage.leave(meters, (departure.broker, departure.directory), *bytes);
             }
             // A report from before the end of the move shows the replica's bytes in the old directory.
             if let Some(successor) = departure.successor {
                 let copied = meters.replica(departure.broker, departure.key).future_bytes;
                 let copied = copied.unwrap_or(if reported_at < Some(*at) { 0 } else { *bytes });
-                room.arrive(
+                disk_usage.arrive(
                     meters,
                     (departure.broker, successor),
                     bytes.saturating_sub(copied),
@@ -62,11 +62,11 @@ impl Room {
                 );
             }
         }
-        room
+        disk_usage
     }
 
-    fn add_partition(&mut self, view: &View<'_>, key: Key, partition: &PartitionFacts) {
-        let meters = &view.memory.meters;
+    fn add_partition(&mut self, view: &View<'_>, key: PartitionKey, partition: &PartitionFacts) {
+        let meters = &view.observed.meters;
         let bytes = meters.bytes(key, partition);
         if bytes == 0 {
             return;
@@ -99,7 +99,7 @@ impl Room {
         }
     }
 
-    pub fn arrive(&mut self, meters: &Meters, place: (i32, DirectoryId), bytes: u64, growth_bytes: u64) {
+    pub fn arrive(&mut self, meters: &LoadMeters, place: (i32, DirectoryId), bytes: u64, growth_bytes: u64) {
         if let Some((system, growth)) = volume(meters, place).and_then(|volume| self.systems.get_mut(&volume))
         {
             system.arriving_bytes = system
@@ -110,7 +110,7 @@ impl Room {
         }
     }
 
-    fn leave(&mut self, meters: &Meters, place: (i32, DirectoryId), bytes: u64) {
+    fn leave(&mut self, meters: &LoadMeters, place: (i32, DirectoryId), bytes: u64) {
         if let Some((system, _)) = volume(meters, place).and_then(|volume| self.systems.get_mut(&volume)) {
             system.leaving_bytes = system.leaving_bytes.saturating_add(bytes);
         }
@@ -122,7 +122,7 @@ impl Room {
     }
 
     /// A broker without ids for its directories cannot be checked.
-    pub fn has_room(&self, meters: &Meters, place: &ReplicaPlace, bytes: u64, percent: f64) -> bool {
+    pub fn has_room(&self, meters: &LoadMeters, place: &ReplicaPlace, bytes: u64, percent: f64) -> bool {
         let found =
             volume(meters, (place.broker.0, place.directory)).and_then(|volume| self.systems.get(&volume));
         found.map_or(place.directory == DirectoryId::UNASSIGNED, |(system, _)| {
@@ -154,6 +154,6 @@ impl Room {
     }
 }
 
-pub(super) fn volume(meters: &Meters, (broker, directory): (i32, DirectoryId)) -> Option<Volume> {
+pub(super) fn volume(meters: &LoadMeters, (broker, directory): (i32, DirectoryId)) -> Option<Volume> {
     Some((broker, meters.last(broker)?.file_system(directory)?))
 }

@@ -5,57 +5,57 @@ use std::collections::{BTreeMap, BTreeSet};
 use config::MoveMark;
 use types::DirectoryId;
 
-use super::key::Key;
+use super::key::PartitionKey;
 use crate::facts::{Facts, PartitionFacts, TopicFacts};
 
 #[derive(Default)]
-pub(super) struct Census<'a> {
+pub(super) struct ReplicaSummary<'a> {
     /// The brokers that have replicas, registered or not.
     pub holders: BTreeSet<i32>,
     /// The log directories that have replicas and are offline, on brokers that are up.
     pub failed: BTreeSet<(i32, DirectoryId)>,
     /// The brokers with a replica that should be in sync, and is not.
     pub lagging: BTreeSet<i32>,
-    pub marked: BTreeMap<Key, Marked<'a>>,
+    pub marked: BTreeMap<PartitionKey, MarkedMove<'a>>,
     pub has_operators_moves: bool,
 }
 
 /// A partition that the balancer is moving.
 #[derive(Clone, Copy)]
-pub(super) struct Marked<'a> {
+pub(super) struct MarkedMove<'a> {
     pub topic: &'a TopicFacts,
     pub partition: &'a PartitionFacts,
     pub mark: &'a MoveMark,
 }
 
-impl<'a> Census<'a> {
-    pub fn of(facts: &'a Facts) -> Census<'a> {
-        let mut census = Census::default();
+impl<'a> ReplicaSummary<'a> {
+    pub fn of(facts: &'a Facts) -> ReplicaSummary<'a> {
+        let mut summary = ReplicaSummary::default();
         for (_, partition) in facts.partitions() {
             for (id, directory) in partition.places() {
-                census.holders.insert(id);
+                summary.holders.insert(id);
                 let Some(broker) = facts.broker(id).filter(|broker| !broker.is_fenced) else {
                     continue;
                 };
                 let is_copying = partition.adding.contains(&id) || partition.mark.is_some();
                 if !broker.is_online(directory) {
-                    census.failed.insert((id, directory));
+                    summary.failed.insert((id, directory));
                 } else if !partition.isr.contains(&id) && !is_copying && partition.leader.is_some() {
-                    census.lagging.insert(id);
+                    summary.lagging.insert(id);
                 }
             }
-            census.has_operators_moves |= partition.is_operators_move();
+            summary.has_operators_moves |= partition.is_operators_move();
         }
-        census.marked = Census::marked(facts).collect();
-        census
+        summary.marked = ReplicaSummary::marked(facts).collect();
+        summary
     }
 
-    pub fn marked(facts: &'a Facts) -> impl Iterator<Item = (Key, Marked<'a>)> {
+    pub fn marked(facts: &'a Facts) -> impl Iterator<Item = (PartitionKey, MarkedMove<'a>)> {
         facts.partitions().filter_map(|(topic, partition)| {
             let mark = partition.mark.as_deref()?;
             Some((
-                Key::new(topic.id, partition.index),
-                Marked {
+                PartitionKey::new(topic.id, partition.index),
+                MarkedMove {
                     topic,
                     partition,
                     mark,

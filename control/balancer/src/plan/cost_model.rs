@@ -8,11 +8,11 @@ mod calibration;
 use super::draft::{Draft, Slot};
 use super::gauge::Gauge;
 use crate::goal::Measure;
-use crate::layout::{Partition, Standing};
+use crate::layout::{Availability, Partition};
 use crate::load::leading_bytes_per_second;
 
 #[derive(Default)]
-pub(super) struct Scales {
+pub(super) struct CostModel {
     hosts: Vec<HostGauges>,
     weights: Vec<Weight>,
     /// The largest scales of bytes and of traffic among the brokers, before any partition is damped.
@@ -55,15 +55,15 @@ pub(super) const SCALES_MIN: [f64; 2] = [1e7, 1e5];
 /// A replica of up to this size counts as one for the balancer, and one of twice the size as a half.
 const SMALL_BYTES: f64 = 1e6;
 
-impl Scales {
-    pub fn new(draft: &Draft<'_>) -> Scales {
-        let is_upkeep = draft.goal.upkeep.is_some();
+impl CostModel {
+    pub fn new(draft: &Draft<'_>) -> CostModel {
+        let is_balancer = draft.goal.balancer_goals.is_some();
         let partitions = &draft.layout.partitions;
         let shard_count = |host: usize| draft.hosts[host].listed.map_or(0, |broker| broker.shard_count);
         let by_disks = fractions(draft, |host| draft.disks.capacity_bytes(host));
         let by_cores = fractions(draft, |host| shard_count(host) as f64);
         let weights = partitions.iter().map(|partition| {
-            let count = if is_upkeep {
+            let count = if is_balancer {
                 (SMALL_BYTES / partition.bytes as f64).min(1.0)
             } else {
                 1.0
@@ -78,7 +78,7 @@ impl Scales {
         let hosts = (0..draft.hosts.len()).map(|host| HostGauges {
             shards: vec![
                 Default::default();
-                if is_upkeep && shard_count(host) > 1 {
+                if is_balancer && shard_count(host) > 1 {
                     shard_count(host)
                 } else {
                     0
@@ -86,22 +86,22 @@ impl Scales {
             ],
             ..HostGauges::default()
         });
-        let mut scales = Scales {
+        let mut cost_model = CostModel {
             hosts: hosts.collect(),
             weights: weights.collect(),
-            ..Scales::default()
+            ..CostModel::default()
         };
-        let mut sums = scales.fill(draft);
-        if is_upkeep && scales.damp(draft, &sums, [&by_disks, &by_cores]) {
-            sums = scales.fill(draft);
+        let mut sums = cost_model.fill(draft);
+        if is_balancer && cost_model.damp(draft, &sums, [&by_disks, &by_cores]) {
+            sums = cost_model.fill(draft);
         }
         let members: Vec<usize> = (0..draft.hosts.len())
             .filter(|host| draft.hosts[*host].has_share())
             .collect();
         let member_count = members.len().max(1) as f64;
-        scales.means = sums.map(|sum| sum / member_count);
+        cost_model.means = sums.map(|sum| sum / member_count);
         for host in &members {
-            for (measure, gauge) in scales.hosts[*host].whole.iter_mut().enumerate() {
+            for (measure, gauge) in cost_model.hosts[*host].whole.iter_mut().enumerate() {
                 gauge.share = sums[measure]
                     * if measure == BYTES {
                         by_disks[*host]
@@ -110,11 +110,11 @@ impl Scales {
                     };
             }
         }
-        match is_upkeep {
-            true => scales.calibrate_for_upkeep(draft, &members, &by_cores),
-            false => scales.calibrate_for_command(&members, &sums),
+        match is_balancer {
+            true => cost_model.calibrate_for_balancer(draft, &members, &by_cores),
+            false => cost_model.calibrate_for_command(&members, &sums),
         }
-        scales
+        cost_model
     }
 
     /// Places all replicas. Returns the sums to share, which include the load of brokers that are down or drained.
@@ -127,8 +127,9 @@ impl Scales {
             self.place(at, draft.partition(at), slots, 1.0);
         }
         let hosts = draft.hosts.iter().zip(&self.hosts);
-        let shared =
-            hosts.filter(|(host, _)| host.has_share() || host.is_drained || host.standing == Standing::Dead);
+        let shared = hosts.filter(|(host, _)| {
+            host.has_share() || host.is_drained || host.availability == Availability::Dead
+        });
         [BYTES, TRAFFIC, REPLICAS, LEADERS]
             .map(|measure| shared.clone().map(|(_, own)| own.whole[measure].load).sum())
     }
@@ -172,9 +173,9 @@ impl Scales {
     }
 
     /// The load of a follower from which consumers read `reads` bytes per second.
-    pub fn following(&self, at: usize, partition: &Partition, reads: f64) -> Part {
+    pub fn following(&self, at: usize, partition: &Partition, reads: f64) -> ReplicaLoad {
         let weight = self.weights[at];
-        Part {
+        ReplicaLoad {
             whole: [
                 weight.bytes,
                 (partition.bytes_per_second + reads) * weight.damping,
@@ -195,7 +196,7 @@ impl Scales {
     }
 
     /// By how much the cost grows if the broker gains (`sign` 1) or loses (-1) this load.
-    pub fn cost_of(&self, host: usize, part: &Part, sign: f64) -> f64 {
+    pub fn cost_of(&self, host: usize, part: &ReplicaLoad, sign: f64) -> f64 {
         let host = &self.hosts[host];
         let of = |measure: usize| host.whole[measure].cost_of(sign * part.whole[measure]);
         let mut cost = of(BYTES) + of(TRAFFIC) + of(REPLICAS) + of(LEADERS);
@@ -226,29 +227,29 @@ impl Scales {
 
 /// The load of one replica, or of a leadership.
 #[derive(Clone, Copy)]
-pub(super) struct Part {
+pub(super) struct ReplicaLoad {
     pub whole: [f64; 4],
     /// Modulo a broker's number of shards, the replica's shard.
     key: u64,
 }
 
-impl Part {
+impl ReplicaLoad {
     /// This follower as the leader.
-    pub fn leading(mut self, (traffic, count): (f64, f64)) -> Part {
+    pub fn leading(mut self, (traffic, count): (f64, f64)) -> ReplicaLoad {
         self.whole[TRAFFIC] += traffic;
         self.whole[LEADERS] = count;
         self
     }
 
     /// The difference between this follower and the leader.
-    pub fn leadership(self, (traffic, count): (f64, f64)) -> Part {
+    pub fn leadership(self, (traffic, count): (f64, f64)) -> ReplicaLoad {
         let whole = [0.0, traffic, 0.0, count];
-        Part { whole, ..self }
+        ReplicaLoad { whole, ..self }
     }
 }
 
 impl HostGauges {
-    fn shard_of(&self, part: &Part) -> Option<usize> {
+    fn shard_of(&self, part: &ReplicaLoad) -> Option<usize> {
         let shard = part.key.checked_rem(self.shards.len() as u64)?;
         Some(shard as usize)
     }

@@ -9,14 +9,14 @@ use metadata::image::{ClusterImage, PartitionImage};
 use types::{LeanCollect, TopicIdPartition};
 
 #[derive(Default)]
-pub struct News {
+pub struct ProgressLog {
     /// The moves whose end has yet to be logged.
     moves: BTreeMap<TopicIdPartition, MoveMark>,
     /// The lasting obstacles of the last turn. Their messages may contain numbers that change with each turn.
     obstacles: BTreeSet<(BalanceGoal, Cause, Option<i32>)>,
 }
 
-impl News {
+impl ProgressLog {
     /// A small move can end before the next turn sees its mark.
     pub fn started(&mut self, key: TopicIdPartition, mark: &MoveMark) {
         if !matches!(&mark.change, BalanceChange::Replicas { added, .. } if added.is_empty()) {
@@ -108,8 +108,8 @@ mod tests {
             vec![],
             vec![obstacle(Cause::NoRoom, 6)],
         ];
-        let mut news = News::default();
-        let counts = turns.map(|obstacles| news.new_obstacles(&obstacles).len());
+        let mut progress_log = ProgressLog::default();
+        let counts = turns.map(|obstacles| progress_log.new_obstacles(&obstacles).len());
         assert_eq!(counts, [1, 0, 0, 1]);
     }
 

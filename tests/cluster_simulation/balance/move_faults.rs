@@ -182,7 +182,7 @@ impl Stage<'_> {
     pub fn decommission_under_faults(&mut self) -> Outcome {
         let (broker, _) = self.begin_emptying(MEDIUM)?;
         let mut nemesis = Nemesis::new(self.chance.next_u64(), self.now());
-        self.rules.may_forget_rests = true;
+        self.rules.may_forget_cooldowns = true;
         self.is_supervised = false;
         let end = self.now() + TROUBLE;
         while self.now() < end {

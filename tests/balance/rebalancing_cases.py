@@ -1,4 +1,4 @@
-"""`ringlog.balance=on`: new brokers get their share, and a cluster that is even, or not calm, is left alone."""
+"""`ringlog.balance=on`: new brokers get their share, and a cluster that is even, or not stable, is left alone."""
 
 import spread
 from admins import DEAD, MODE, RATE, WINDOW, key_of

@@ -25,7 +25,7 @@ fn run_with_noise(cluster: &mut Cluster, window_count: usize) {
 
 /// Breaks in production: the balancer copies partitions all day long.
 #[test]
-fn a_day_of_noise_after_an_evening_causes_no_step() {
+fn a_day_of_noise_after_a_rebalance_causes_no_step() {
     let (mut cluster, mut random) = (Cluster::new(BalanceMode::On, &[""; 3]), Random::new(1));
     let logs = (0..36).map(|_| Log::new((random.between(1e8, 4e8)) as u64, random.between(0.0, 2e6)));
     cluster.add_spread_topic(3, logs);
@@ -93,7 +93,7 @@ fn a_hot_partition_is_an_obstacle_and_stays() {
 
 /// Breaks in production: a broker that serves all the busy consumers counts as idle.
 #[test]
-fn consumers_count_and_changes_of_leaders_even_them() {
+fn consumers_count_and_changes_of_leaders_balance_them() {
     let mut cluster = Cluster::new(BalanceMode::On, &[""; 3]);
     let log = |index| Log {
         read_per_second: if index % 3 == 0 { 5e6 } else { 0.0 },
@@ -124,7 +124,7 @@ fn a_rolling_restart_begins_no_step_and_lets_running_moves_end() {
     }
     cluster.run(WINDOW - 2 * MINUTE);
     assert!(cluster.is_in_sync() && cluster.cancelled.is_empty() && cluster.started.len() == count);
-    assert_eq!(cluster.obstacles(BalanceGoal::Load), [(Cause::NotCalm, None)]);
+    assert_eq!(cluster.obstacles(BalanceGoal::Load), [(Cause::NotStable, None)]);
     cluster.settle();
     assert!(cluster.unevenness()[0] <= 0.1);
 }

@@ -9,7 +9,7 @@ use node::metrics::Snapshot;
 use reactor::sync::lock;
 
 #[derive(Default)]
-pub struct Board {
+pub struct BalancerMetrics {
     /// Those of the last turn. `None` while the balancer does not run here.
     gauges: Mutex<Option<Snapshot>>,
     /// Since the start of the broker.
@@ -22,7 +22,7 @@ pub enum StepOutcome {
     Cancelled,
 }
 
-impl Board {
+impl BalancerMetrics {
     pub fn show(&self, status: &Status) {
         *lock(&self.gauges) = Some(gauges(status));
     }
@@ -108,9 +108,9 @@ mod tests {
 
     use super::*;
 
-    fn page(board: &Board) -> String {
+    fn page(metrics: &BalancerMetrics) -> String {
         let mut out = Snapshot::default();
-        board.collect(&mut out);
+        metrics.collect(&mut out);
         render(out, Snapshot::default(), Format::Prometheus).expect("a page")
     }
 
@@ -126,14 +126,14 @@ mod tests {
             partitions: Vec::new(),
         };
         let obstacles = [(Cause::NoRoom, 1), (Cause::NoRoom, 2), (Cause::NotDeadYet, 3)];
-        let board = Board::default();
-        board.count(BalanceGoal::Heal, StepOutcome::Started);
-        assert_eq!(page(&board), "");
-        board.show(&Status {
+        let metrics = BalancerMetrics::default();
+        metrics.count(BalanceGoal::Heal, StepOutcome::Started);
+        assert_eq!(page(&metrics), "");
+        metrics.show(&Status {
             obstacles: obstacles.map(|(cause, broker)| obstacle(cause, broker)).into(),
             ..Status::default()
         });
-        let shown = page(&board);
+        let shown = page(&metrics);
         for sample in [
             r#"ringlog_balance_obstacles{goal="heal",cause="no_room"} 2"#,
             r#"ringlog_balance_steps_total{goal="heal",outcome="started"} 1"#,
@@ -141,7 +141,7 @@ mod tests {
             assert!(shown.contains(sample), "{shown}");
         }
         assert!(!shown.contains("not_dead_yet"), "{shown}");
-        board.hide();
-        assert_eq!(page(&board), "");
+        metrics.hide();
+        assert_eq!(page(&metrics), "");
     }
 }

@@ -1,15 +1,15 @@
-//! Decides whether an evening of the balancer runs, and whether its result is worth the steps.
+//! Decides whether a rebalance runs, and whether its result is worth the steps.
 //!
 //! Some imbalances cannot be removed: racks or disks differ in size, or a partition is too large. A search would then always find a
-//! small gain in the noise of the load. So an evening counts only if it brings a load that was too far from its share clearly nearer.
+//! small gain in the noise of the load. So a rebalance counts only if it brings a load that was too far from its share clearly nearer.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use config::BalanceGoal;
 
+use super::cost_model::{BYTES, TRAFFIC};
 use super::draft::Draft;
-use super::scales::{BYTES, TRAFFIC};
-use crate::goal::{Evening, Imbalance, Measure, Phase, Upkeep};
+use crate::goal::{BalancerGoals, Imbalance, Measure, RebalanceKind, RebalancePhase};
 use crate::obstacle::Cause;
 
 /// Signed deviations, by host and measure.
@@ -18,14 +18,17 @@ type Deviations = BTreeMap<(usize, Measure), f64>;
 impl Draft<'_> {
     /// The deviation at which the search leaves a load alone.
     pub fn aim(&self) -> f64 {
-        match self.goal.upkeep {
+        match self.goal.balancer_goals {
             Some(_) => self.goal.tolerance / 2.0,
             None => self.goal.tolerance,
         }
     }
 
-    /// Returns the imbalances before, and the evenings that have added steps.
-    pub fn even(&mut self, upkeep: &Upkeep) -> (BTreeMap<Imbalance, f64>, BTreeSet<Evening>) {
+    /// Returns the imbalances before, and the rebalances that have added steps.
+    pub fn rebalance(
+        &mut self,
+        balancer_goals: &BalancerGoals,
+    ) -> (BTreeMap<Imbalance, f64>, BTreeSet<RebalanceKind>) {
         if self.goals.iter().any(Option::is_some) {
             self.reweigh();
         }
@@ -34,9 +37,10 @@ impl Draft<'_> {
             .filter_map(|(key, deviation)| Some((self.imbalance(key, deviation)?, deviation.abs())));
         let imbalances = imbalances.collect();
         let hot = self.hot_partitions();
-        let evenings = upkeep.evenings.iter();
-        let evened = evenings.filter(|(evening, phase)| self.try_evening(upkeep, **evening, **phase, &hot));
-        (imbalances, evened.map(|(evening, _)| *evening).collect())
+        let rebalances = balancer_goals.rebalances.iter();
+        let rebalanced =
+            rebalances.filter(|(kind, phase)| self.try_rebalance(balancer_goals, **kind, **phase, &hot));
+        (imbalances, rebalanced.map(|(kind, _)| *kind).collect())
     }
 
     fn deviations(&self) -> Deviations {
@@ -49,7 +53,7 @@ impl Draft<'_> {
                     gauge.deviation(),
                 )
             });
-            let all = self.scales.deviations(host).chain(of_directories);
+            let all = self.cost_model.deviations(host).chain(of_directories);
             deviations.extend(all.map(|(measure, deviation)| ((host, measure), deviation)));
         }
         deviations
@@ -63,18 +67,24 @@ impl Draft<'_> {
         })
     }
 
-    fn try_evening(&mut self, upkeep: &Upkeep, evening: Evening, phase: Phase, hot: &[usize]) -> bool {
+    fn try_rebalance(
+        &mut self,
+        balancer_goals: &BalancerGoals,
+        kind: RebalanceKind,
+        phase: RebalancePhase,
+        hot: &[usize],
+    ) -> bool {
         let before = self.deviations();
         let is_trigger = |key: &(usize, Measure), deviation: f64| match phase {
-            _ if key.1.evening() != evening => false,
-            Phase::Idle => (self.imbalance(*key, deviation)).is_some_and(|found| {
-                upkeep
+            _ if key.1.rebalance_kind() != kind => false,
+            RebalancePhase::Idle => (self.imbalance(*key, deviation)).is_some_and(|found| {
+                balancer_goals
                     .lasting
                     .as_ref()
                     .is_none_or(|lasting| lasting.contains(&found))
             }),
-            Phase::Begun => deviation.abs() > self.goal.tolerance,
-            Phase::Interrupted => deviation.abs() > self.aim(),
+            RebalancePhase::Begun => deviation.abs() > self.goal.tolerance,
+            RebalancePhase::Interrupted => deviation.abs() > self.aim(),
         };
         let triggers = before
             .iter()
@@ -84,21 +94,20 @@ impl Draft<'_> {
             return false;
         }
         let earlier = self.slots.clone();
-        if evening == Evening::Directories {
+        if kind == RebalanceKind::Directories {
             let mut hosts: Vec<usize> = triggers.iter().map(|(host, _)| *host).collect();
             hosts.dedup();
-            self.even_directories(&hosts);
+            self.rebalance_directories(&hosts);
         } else {
-            self.search(evening, hot);
+            self.search(kind, hot);
         }
         let after = self.deviations();
-        let progress_min = self.goal.tolerance * if phase == Phase::Idle { 1.0 } else { 0.25 };
+        let progress_min = self.goal.tolerance * if phase == RebalancePhase::Idle { 1.0 } else { 0.25 };
         let has_progress = triggers
             .iter()
             .any(|key| before[key].abs() - after[key].abs() >= progress_min);
         // One load must not get nearer at the expense of another.
-        if has_progress && self.excess(&before, evening) - self.excess(&after, evening) >= progress_min / 2.0
-        {
+        if has_progress && self.excess(&before, kind) - self.excess(&after, kind) >= progress_min / 2.0 {
             return true;
         }
         for (at, slots) in earlier.into_iter().enumerate() {
@@ -110,9 +119,11 @@ impl Draft<'_> {
     }
 
     /// The sum of the deviations beyond the aim. Changes of leaders must not spoil the traffic, but copies may spoil the cores and the
-    /// directories, because the evenings that follow repair those.
-    fn excess(&self, deviations: &Deviations, evening: Evening) -> f64 {
-        let counts = |measure: Measure| measure.evening() == evening || measure.evening() == Evening::Brokers;
+    /// directories, because the rebalances that follow repair those.
+    fn excess(&self, deviations: &Deviations, kind: RebalanceKind) -> f64 {
+        let counts = |measure: Measure| {
+            measure.rebalance_kind() == kind || measure.rebalance_kind() == RebalanceKind::Brokers
+        };
         let counted = deviations.iter().filter(|((_, measure), _)| counts(*measure));
         counted
             .map(|(_, deviation)| (deviation.abs() - self.aim()).max(0.0))
@@ -123,7 +134,7 @@ impl Draft<'_> {
     /// on. Those that share a broker with such a partition may still leave it.
     fn hot_partitions(&mut self) -> Vec<usize> {
         let limits = self
-            .scales
+            .cost_model
             .ceilings
             .map(|ceiling| ceiling * (1.0 + 2.0 * self.goal.tolerance));
         let (mut pinned, mut taken) = (Vec::new(), BTreeSet::new());

@@ -5,53 +5,53 @@ use std::collections::BTreeSet;
 use config::{BalanceGoal, BalanceMode};
 use types::DirectoryId;
 
-use super::key::Key;
+use super::disk_usage::DiskUsage;
+use super::key::PartitionKey;
 use super::meters::Traffic;
-use super::room::Room;
 use super::view::{View, targets};
 use crate::facts::{BrokerFacts, PartitionFacts, TopicFacts};
-use crate::goal::{Goal, Scope, Upkeep};
-use crate::layout::{Broker, Directory, Freedom, Layout, Partition, Standing};
+use crate::goal::{BalancerGoals, Goal, Scope};
+use crate::layout::{Availability, Broker, Directory, Layout, Mobility, Partition};
 use crate::obstacle::{Cause, Obstacles};
 use crate::plan::{Plan, plan};
 
-/// Evening ends within this fraction of a share, and begins at twice as much. Cruise Control and AutoMQ also use 10 %.
+/// Rebalancing ends within this fraction of a share, and begins at twice as much. Cruise Control and AutoMQ also use 10 %.
 pub(super) const TOLERANCE: f64 = 0.1;
 /// If followers serve more than this part of a topic's reads, its consumers choose replicas by rack, and ignore the leader.
 const FOLLOWER_READS_MIN: f64 = 0.1;
 
 impl View<'_> {
-    /// The goals of this situation, without any evening.
-    pub fn upkeep(&self) -> Upkeep {
-        let (facts, situation) = (self.facts, &self.situation);
+    /// The goals of this cluster state, without any rebalancing.
+    pub fn balancer_goals(&self) -> BalancerGoals {
+        let (facts, state) = (self.facts, &self.state);
         let staying = facts
             .brokers
             .iter()
-            .filter(|one| situation.standing(one.id) != Standing::Dead && !facts.is_leaving(one.id));
+            .filter(|one| state.availability(one.id) != Availability::Dead && !facts.is_leaving(one.id));
         let kinds: BTreeSet<bool> = staying.map(|broker| broker.rack.is_some()).collect();
         let mixed = (kinds.len() > 1).then_some(Cause::MixedRacks);
-        Upkeep {
+        BalancerGoals {
             disk_percent: facts.settings.disk_percent,
-            relieves: situation.mode >= BalanceMode::Heal,
-            repairs: situation.mode >= BalanceMode::Heal,
-            rack_delay: mixed.or(situation.unrest.map(|(cause, _)| cause)),
+            relieves: state.mode >= BalanceMode::Heal,
+            repairs: state.mode >= BalanceMode::Heal,
+            rack_delay: mixed.or(state.instability.map(|(cause, _)| cause)),
             changes_leaders: facts.changes_leaders,
-            ..Upkeep::default()
+            ..BalancerGoals::default()
         }
     }
 
-    pub fn may_even(&self) -> bool {
-        self.situation.mode == BalanceMode::On && self.situation.unrest.is_none()
+    pub fn may_rebalance(&self) -> bool {
+        self.state.mode == BalanceMode::On && self.state.instability.is_none()
     }
 
     /// The plan also has the obstacles that the planner cannot see.
-    pub fn plan(&self, room: &Room, upkeep: Upkeep) -> Plan {
+    pub fn plan(&self, disk_usage: &DiskUsage, balancer_goals: BalancerGoals) -> Plan {
         let facts = self.facts;
         let layout = Layout {
             brokers: facts
                 .brokers
                 .iter()
-                .map(|broker| self.broker(broker, room))
+                .map(|broker| self.broker(broker, disk_usage))
                 .collect(),
             partitions: facts
                 .topics
@@ -62,16 +62,16 @@ impl View<'_> {
         let ordered = facts.decommissions.iter().map(|order| order.broker.0);
         let goal = Goal {
             drained: ordered
-                .filter(|id| self.situation.may_decommission && facts.is_leaving(*id))
+                .filter(|id| self.state.may_decommission && facts.is_leaving(*id))
                 .collect(),
             replication_factor: None,
             tolerance: TOLERANCE,
-            scope: if self.situation.mode == BalanceMode::On {
+            scope: if self.state.mode == BalanceMode::On {
                 Scope::Balance
             } else {
                 Scope::Needed
             },
-            upkeep: Some(upkeep),
+            balancer_goals: Some(balancer_goals),
         };
         let mut planned = plan(&layout, &goal).unwrap_or_default();
         let mut obstacles = self.delays();
@@ -98,8 +98,8 @@ impl View<'_> {
         }
     }
 
-    fn broker(&self, broker: &BrokerFacts, room: &Room) -> Broker {
-        let meter = self.memory.meters.last(broker.id);
+    fn broker(&self, broker: &BrokerFacts, disk_usage: &DiskUsage) -> Broker {
+        let meter = self.observed.meters.last(broker.id);
         let ordered = self
             .facts
             .order(broker.id)
@@ -113,10 +113,10 @@ impl View<'_> {
                 .filter(|_| broker.is_online(*id))
                 .and_then(|meter| meter.file_system(*id)),
             is_cordoned: !self.facts.takes_replicas(broker, *id),
-            is_drained: self.situation.may_decommission && ordered.contains(id),
+            is_drained: self.state.may_decommission && ordered.contains(id),
         });
-        let mut file_systems = room.of_broker(broker.id);
-        if !broker.is_active() || self.memory.meters.fresh(self.now, broker.id).is_none() {
+        let mut file_systems = disk_usage.of_broker(broker.id);
+        if !broker.is_active() || self.observed.meters.fresh(self.now, broker.id).is_none() {
             // An old report must not cause a relief.
             file_systems
                 .iter_mut()
@@ -125,7 +125,7 @@ impl View<'_> {
         Broker {
             id: broker.id,
             rack: broker.rack.clone(),
-            standing: self.standing(broker.id),
+            availability: self.availability(broker.id),
             is_demoted: broker.is_demoted,
             shard_count: meter.map_or(0, |meter| meter.report.shard_count),
             file_systems,
@@ -135,9 +135,9 @@ impl View<'_> {
 
     fn partitions(&self, topic: &TopicFacts) -> Vec<Partition> {
         let traffic = topic.partitions.iter().map(|one| {
-            self.memory
+            self.observed
                 .meters
-                .traffic(self.now, Key::new(topic.id, one.index))
+                .traffic(self.now, PartitionKey::new(topic.id, one.index))
         });
         let traffic: Vec<Traffic> = traffic.collect();
         let from_followers: f64 = traffic.iter().map(|one| one.read_from_followers).sum();
@@ -168,7 +168,10 @@ impl View<'_> {
             .copied()
             .filter(|id| !self.is_in_sync(facts, *id))
             .collect();
-        let bytes = self.memory.meters.bytes(Key::new(topic.id, facts.index), facts);
+        let bytes = self
+            .observed
+            .meters
+            .bytes(PartitionKey::new(topic.id, facts.index), facts);
         let free = self.check_free(topic, facts);
         Partition {
             topic: topic.name.clone(),
@@ -176,7 +179,7 @@ impl View<'_> {
             index: facts.index,
             lost: facts
                 .target()
-                .filter(|place| self.situation.is_lost(*place))
+                .filter(|place| self.state.is_lost(*place))
                 .map(|(id, _)| id)
                 .collect(),
             bytes,
@@ -184,13 +187,13 @@ impl View<'_> {
             bytes_per_second: produced,
             leader_racks: topic.leader_racks.clone(),
             wanted_replica_count: topic.wanted_replica_count,
-            freedom: match free {
-                Err(_) => Freedom::Fixed,
-                Ok(()) if out_of_sync.is_empty() => Freedom::Any,
-                Ok(()) => Freedom::IfNeeded,
+            mobility: match free {
+                Err(_) => Mobility::Fixed,
+                Ok(()) if out_of_sync.is_empty() => Mobility::Any,
+                Ok(()) => Mobility::IfNeeded,
             },
-            hindrance: free.err().flatten(),
-            rest: self.rest(topic, facts.index),
+            fixed_cause: free.err().flatten(),
+            cooldown: self.cooldown(topic, facts.index),
             replicas,
             directories,
             out_of_sync,
@@ -200,7 +203,7 @@ impl View<'_> {
 
     /// The obstacles of goals that the planner was not given.
     fn delays(&self) -> Obstacles {
-        let (facts, situation, mut obstacles) = (self.facts, &self.situation, Obstacles::default());
+        let (facts, state, mut obstacles) = (self.facts, &self.state, Obstacles::default());
         for older in facts.brokers.iter().filter(|broker| !broker.knows_balancer) {
             if facts.settings.mode >= BalanceMode::Heal {
                 obstacles.add(BalanceGoal::Heal, Cause::OlderBrokers, Some(older.id));
@@ -209,20 +212,20 @@ impl View<'_> {
                 obstacles.add(BalanceGoal::Decommission, Cause::OlderBrokers, Some(older.id));
             }
         }
-        if let Some((cause, broker)) = situation.unrest.filter(|_| situation.mode == BalanceMode::On) {
+        if let Some((cause, broker)) = state.instability.filter(|_| state.mode == BalanceMode::On) {
             obstacles.add(BalanceGoal::Load, cause, broker);
         }
-        let cause = if situation.is_storm {
+        let cause = if state.is_mass_outage {
             Cause::TooManyDown
         } else {
             Cause::NotDeadYet
         };
-        for (topic, partition) in facts.partitions().filter(|_| situation.mode >= BalanceMode::Heal) {
+        for (topic, partition) in facts.partitions().filter(|_| state.mode >= BalanceMode::Heal) {
             for (id, directory) in partition.target() {
                 let is_offline = facts
                     .broker(id)
                     .is_none_or(|one| one.is_fenced || !one.is_online(directory));
-                if is_offline && !situation.is_lost((id, directory)) && !facts.is_emptied(id, directory) {
+                if is_offline && !state.is_lost((id, directory)) && !facts.is_emptied(id, directory) {
                     obstacles
                         .add(BalanceGoal::Heal, cause, Some(id))
                         .count(&topic.name, partition.index);
