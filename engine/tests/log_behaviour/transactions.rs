@@ -641,23 +641,23 @@ fn a_crash_while_names_are_exchanged_keeps_the_new_transaction_index() {
     });
 }
 
-/// The records of one random history in the order of the log, with the fate of each transaction.
+/// The records of one random history in the order of the log, with the outcome of each transaction.
 struct Model {
-    records: Vec<(i64, String, Option<String>, Fate)>,
+    records: Vec<(i64, String, Option<String>, TransactionOutcome)>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum Fate {
+enum TransactionOutcome {
     Committed,
     Open(i64),
     Aborted,
 }
 
 impl Model {
-    fn end(&mut self, writer: i64, fate: Fate) {
+    fn end(&mut self, writer: i64, outcome: TransactionOutcome) {
         for record in &mut self.records {
-            if record.3 == Fate::Open(writer) {
-                record.3 = fate;
+            if record.3 == TransactionOutcome::Open(writer) {
+                record.3 = outcome;
             }
         }
     }
@@ -665,8 +665,8 @@ impl Model {
     /// The final table of a consumer that reads from the start up to `below`.
     fn table(&self, below: Offset) -> BTreeMap<Vec<u8>, Vec<u8>> {
         let mut table = BTreeMap::new();
-        for (offset, key, value, fate) in &self.records {
-            if *offset >= below.0 || *fate != Fate::Committed {
+        for (offset, key, value, outcome) in &self.records {
+            if *offset >= below.0 || *outcome != TransactionOutcome::Committed {
                 continue;
             }
             match value {
@@ -702,24 +702,28 @@ fn no_last_value_is_lost_and_none_comes_back() {
                 match dice.roll(20) {
                     0..6 => {
                         let offset = put(&log, &key, value.as_deref()).await;
-                        model.records.push((offset.0, key, value, Fate::Committed));
+                        model
+                            .records
+                            .push((offset.0, key, value, TransactionOutcome::Committed));
                     }
                     6..12 => {
                         let (writer, is_open) = &mut writers[dice.roll(3) as usize];
                         let offset = writer.write(&log, &[(&key, value.as_deref())]).await;
                         *is_open = true;
-                        model.records.push((offset.0, key, value, Fate::Open(writer.id)));
+                        model
+                            .records
+                            .push((offset.0, key, value, TransactionOutcome::Open(writer.id)));
                     }
                     12..16 => {
                         let (writer, is_open) = &mut writers[dice.roll(3) as usize];
-                        let (kind, fate) = if dice.roll(2) == 0 {
-                            (ControlRecordType::Abort, Fate::Aborted)
+                        let (kind, outcome) = if dice.roll(2) == 0 {
+                            (ControlRecordType::Abort, TransactionOutcome::Aborted)
                         } else {
-                            (ControlRecordType::Commit, Fate::Committed)
+                            (ControlRecordType::Commit, TransactionOutcome::Committed)
                         };
                         if std::mem::take(is_open) {
                             writer.end(&log, kind).await;
-                            model.end(writer.id, fate);
+                            model.end(writer.id, outcome);
                         }
                     }
                     16 => {

@@ -10,7 +10,7 @@ use types::{LeaderEpoch, Offset, Sequence, Timestamp};
 
 use crate::isolation;
 use crate::model::{Dump, Entry, LogModel, Row, producer_rows, rows_of};
-use crate::transactions::{Fate, Transactions};
+use crate::transactions::{TransactionOutcome, Transactions};
 use crate::world::World;
 
 pub const ACKED_SURVIVES: &str = "an acknowledged batch survives";
@@ -324,16 +324,16 @@ fn check_keys(world: &World, model: &LogModel, dump: &Dump, chosen: &[Entry]) {
     for entry in chosen.iter().filter(|entry| !entry.is_marker()) {
         for row in entry.rows().into_iter().filter(|row| row.offset >= dump.start) {
             let Some(key) = row.key.clone() else { continue };
-            match transactions.fate(entry) {
-                Fate::Plain | Fate::Committed => {
+            match transactions.outcome(entry) {
+                TransactionOutcome::Plain | TransactionOutcome::Committed => {
                     last.insert(key, (entry.time, row));
                 }
-                Fate::Aborted => {}
+                TransactionOutcome::Aborted => {}
                 // compaction may have gone by a marker that was cut
-                Fate::Open if model.cuts > 0 => {
+                TransactionOutcome::Open if model.cuts > 0 => {
                     undecided.insert(key);
                 }
-                Fate::Open => {}
+                TransactionOutcome::Open => {}
             }
         }
     }

@@ -9,7 +9,7 @@ use types::{Offset, ProducerId};
 
 use crate::boot::DATA;
 use crate::model::{Dump, LogModel, rows_of};
-use crate::transactions::{EndedTransaction, Fate, Role};
+use crate::transactions::{EndedTransaction, Role, TransactionOutcome};
 use crate::world::World;
 
 pub const STABLE: &str = "the last stable offset is where the oldest open transaction begins";
@@ -195,15 +195,15 @@ pub fn check_answer(world: &World, model: &LogModel, batches: &[Batch<'_>], told
         let Some(entry) = model.appended_at(base) else {
             continue;
         };
-        let fate = model.transactions.fate(entry);
-        let is_right = match fate {
-            Fate::Plain | Fate::Committed => shown.contains(&base),
-            Fate::Aborted => !shown.contains(&base),
-            Fate::Open => false,
+        let outcome = model.transactions.outcome(entry);
+        let is_right = match outcome {
+            TransactionOutcome::Plain | TransactionOutcome::Committed => shown.contains(&base),
+            TransactionOutcome::Aborted => !shown.contains(&base),
+            TransactionOutcome::Open => false,
         };
         world.require(is_right, READ_COMMITTED, || {
             format!(
-                "{}: the batch at {base} is {fate:?}, shown: {}; told {told:?}",
+                "{}: the batch at {base} is {outcome:?}, shown: {}; told {told:?}",
                 model.partition,
                 shown.contains(&base)
             )
@@ -240,7 +240,7 @@ pub fn check_dump(world: &World, model: &LogModel, log: &Log, dump: &Dump) {
 
 fn check_undecided(world: &World, model: &LogModel, start: Offset, served: &BTreeMap<Offset, &Batch<'_>>) {
     for entry in &model.entries {
-        if entry.base < start || model.transactions.fate(entry) != Fate::Open {
+        if entry.base < start || model.transactions.outcome(entry) != TransactionOutcome::Open {
             continue;
         }
         let is_whole = served

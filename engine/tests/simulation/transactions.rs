@@ -20,7 +20,7 @@ pub enum Role {
 
 /// The transactional outcome of a batch of records.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub enum TransactionOutcome {
     Plain,
     Committed,
     Aborted,
@@ -119,18 +119,18 @@ impl Transactions {
         open.chain(ended.filter_map(first_loaded)).min()
     }
 
-    pub fn fate(&self, entry: &Entry) -> Fate {
+    pub fn outcome(&self, entry: &Entry) -> TransactionOutcome {
         let Some(producer) = entry.producer.filter(|_| entry.role == Role::Transactional) else {
-            return Fate::Plain;
+            return TransactionOutcome::Plain;
         };
         let ended = self
             .ended
             .iter()
             .find(|ended| ended.id == producer.id && ended.first <= entry.base && entry.base < ended.marker);
         match ended {
-            Some(ended) if ended.is_aborted() => Fate::Aborted,
-            Some(_) => Fate::Committed,
-            None => Fate::Open,
+            Some(ended) if ended.is_aborted() => TransactionOutcome::Aborted,
+            Some(_) => TransactionOutcome::Committed,
+            None => TransactionOutcome::Open,
         }
     }
 

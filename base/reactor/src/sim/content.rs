@@ -32,15 +32,15 @@ fn write_at(bytes: &mut Vec<u8>, offset: usize, new: &[u8]) {
 
 /// How many pending changes are kept or torn, per million.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Fate {
+pub(super) struct SurvivalOdds {
     kept_ppm: u32,
     torn_ppm: u32,
 }
 
-impl Fate {
+impl SurvivalOdds {
     /// A random outcome between "all changes are lost" and "all are kept".
-    pub(super) fn any(chance: &mut Chance) -> Fate {
-        Fate {
+    pub(super) fn any(chance: &mut Chance) -> SurvivalOdds {
+        SurvivalOdds {
             kept_ppm: chance.pick(&[0, 100_000, 300_000, 500_000, 900_000]),
             torn_ppm: chance.pick(&[0, 50_000, 100_000]),
         }
@@ -162,9 +162,9 @@ impl Content {
     /// A failed sync: each change before `mark` is on the disk or lost, and all count as clean. With `evict`, reads no
     /// longer return the lost data.
     pub(super) fn fail_sync(&mut self, mark: u64, evict: bool, chance: &mut Chance) {
-        let fate = Fate::any(chance);
+        let odds = SurvivalOdds::any(chance);
         let changes = self.take_before(mark);
-        settle(&mut self.durable, changes.iter(), fate, chance);
+        settle(&mut self.durable, changes.iter(), odds, chance);
         if evict {
             self.drop_clean();
         }
@@ -194,12 +194,12 @@ impl Content {
         }
     }
 
-    pub(super) fn cut_power(&mut self, fate: Fate, chance: &mut Chance) {
+    pub(super) fn cut_power(&mut self, odds: SurvivalOdds, chance: &mut Chance) {
         let changes = std::mem::take(&mut self.pending);
         settle(
             &mut self.durable,
             changes.iter().map(|(_, change)| change),
-            fate,
+            odds,
             chance,
         );
         self.cached.clone_from(&self.durable);
@@ -230,7 +230,7 @@ impl Content {
 fn settle<'a>(
     durable: &mut Vec<u8>,
     changes: impl ExactSizeIterator<Item = &'a Change>,
-    fate: Fate,
+    odds: SurvivalOdds,
     chance: &mut Chance,
 ) {
     let count = changes.len();
@@ -256,7 +256,7 @@ fn settle<'a>(
             }
             Change::Write { offset, bytes } => {
                 let end = offset + bytes.len();
-                let kept = fate.of_change(chance);
+                let kept = odds.of_change(chance);
                 let mut at = offset / SECTOR_BYTES * SECTOR_BYTES;
                 while at < end && kept != Kept::None {
                     let sector_end = (at + SECTOR_BYTES).min(image.len());
@@ -282,8 +282,8 @@ mod tests {
         let mut content = Content::default();
         build(&mut content);
         let mut chance = Chance::new(seed);
-        let fate = Fate::any(&mut chance);
-        content.cut_power(fate, &mut chance);
+        let odds = SurvivalOdds::any(&mut chance);
+        content.cut_power(odds, &mut chance);
         assert_eq!(content.cached(), content.durable());
         assert!(content.is_clean());
         content.durable().to_vec()
@@ -338,8 +338,8 @@ mod tests {
             assert!(content.is_clean());
             assert_eq!(content.cached(), [7; 512]);
             content.sync(content.mark());
-            let fate = Fate::any(&mut chance);
-            content.cut_power(fate, &mut chance);
+            let odds = SurvivalOdds::any(&mut chance);
+            content.cut_power(odds, &mut chance);
             lost += usize::from(content.cached() != [7; 512]);
         }
         assert!((20..100).contains(&lost), "{lost}");

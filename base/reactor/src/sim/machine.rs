@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use super::config::{Faults, Halt, HaltAfter, Latency, SimConfig};
-use super::content::{Content, Fate};
+use super::content::{Content, SurvivalOdds};
 use super::direct::InFlight;
 use super::directory::{Directory, NodeId};
 use super::overwrite::InPlace;
@@ -209,10 +209,10 @@ impl Machine {
     }
 
     fn cut_power(&mut self) {
-        let fate = Fate::any(&mut self.chance);
+        let odds = SurvivalOdds::any(&mut self.chance);
         for node in self.nodes.values_mut() {
             match node {
-                Node::File(content) => content.cut_power(fate, &mut self.chance),
+                Node::File(content) => content.cut_power(odds, &mut self.chance),
                 Node::Directory(directory) => directory.cut_power(&mut self.chance),
             }
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::FutureExt;
 
-use super::faults::Fate;
+use super::faults::RequestDelivery;
 use super::objects::Objects;
 use super::store::{Held, Request, SimulatedBucket};
 use crate::bucket::{Answer, BucketError, Condition, Driver, Listed, Object, Parts, Target, Version};
@@ -38,12 +38,12 @@ impl Connection {
         let sent = reactor::now();
         let answer = Arc::new(OnceLock::new());
         let journey = self.store.state().plan(self.client);
-        let fate = journey.fate;
-        reactor::sim::trace_line(&format!("bucket: {name}: {fate:?} in {:?}", journey.arrival));
-        if !matches!(fate, Fate::Refused | Fate::LostRequest) {
+        let delivery = journey.delivery;
+        reactor::sim::trace_line(&format!("bucket: {name}: {delivery:?} in {:?}", journey.arrival));
+        if !matches!(delivery, RequestDelivery::Refused | RequestDelivery::LostRequest) {
             let answer = answer.clone();
             let effect = Box::new(move |objects: &mut Objects| {
-                if fate == Fate::Repeated {
+                if delivery == RequestDelivery::Repeated {
                     let _first_answer_is_lost = effect(objects);
                 }
                 answer.get_or_init(|| effect(objects));
@@ -55,16 +55,18 @@ impl Connection {
         reactor::sleep(journey.way_there).await;
         let failure = loop {
             self.store.advance(reactor::now());
-            match (fate, answer.get()) {
-                (Fate::Refused, _) => break "503 Service Unavailable",
-                (Fate::LostAnswer | Fate::Late, _) => break "connection reset",
+            match (delivery, answer.get()) {
+                (RequestDelivery::Refused, _) => break "503 Service Unavailable",
+                (RequestDelivery::LostAnswer | RequestDelivery::Late, _) => break "connection reset",
                 (_, Some(answer)) => {
                     reactor::sleep(journey.way_back).await;
                     return answer.clone();
                 }
                 (_, None) if reactor::now() >= sent + TIMEOUT => break "timed out",
-                (Fate::LostRequest, None) => reactor::sleep_until(sent + TIMEOUT).await,
-                (Fate::Answered | Fate::Repeated, None) => reactor::sleep(LOOK_EVERY).await,
+                (RequestDelivery::LostRequest, None) => reactor::sleep_until(sent + TIMEOUT).await,
+                (RequestDelivery::Answered | RequestDelivery::Repeated, None) => {
+                    reactor::sleep(LOOK_EVERY).await
+                }
             }
         };
         reactor::sleep(journey.way_back).await;

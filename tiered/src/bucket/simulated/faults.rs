@@ -25,7 +25,7 @@ pub struct Faults {
 
 /// The simulated outcome of one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum RequestDelivery {
     Answered,
     Refused,
     LostRequest,
@@ -58,15 +58,15 @@ impl Faults {
         }
     }
 
-    pub(super) fn choose(&self, chance: &mut Chance) -> Fate {
-        let fates = [
-            (self.refused_ppm, Fate::Refused),
-            (self.lost_request_ppm, Fate::LostRequest),
-            (self.lost_answer_ppm, Fate::LostAnswer),
-            (self.repeated_ppm, Fate::Repeated),
-            (self.late_ppm, Fate::Late),
+    pub(super) fn choose(&self, chance: &mut Chance) -> RequestDelivery {
+        let deliveries = [
+            (self.refused_ppm, RequestDelivery::Refused),
+            (self.lost_request_ppm, RequestDelivery::LostRequest),
+            (self.lost_answer_ppm, RequestDelivery::LostAnswer),
+            (self.repeated_ppm, RequestDelivery::Repeated),
+            (self.late_ppm, RequestDelivery::Late),
         ];
-        let chosen = fates.into_iter().find(|(ppm, _)| chance.happens(*ppm));
-        chosen.map_or(Fate::Answered, |(_, fate)| fate)
+        let chosen = deliveries.into_iter().find(|(ppm, _)| chance.happens(*ppm));
+        chosen.map_or(RequestDelivery::Answered, |(_, delivery)| delivery)
     }
 }

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use reactor::{Chance, Instant};
 
 use super::connection::Connection;
-use super::faults::{Fate, Faults};
+use super::faults::{Faults, RequestDelivery};
 use super::objects::{Change, Objects};
 use crate::bucket::Bucket;
 
@@ -36,7 +36,7 @@ pub(super) struct Request {
 
 /// The course of one request.
 pub(super) struct Journey {
-    pub(super) fate: Fate,
+    pub(super) delivery: RequestDelivery,
     pub(super) way_there: Duration,
     pub(super) way_back: Duration,
     /// The time until the request takes effect.
@@ -145,14 +145,14 @@ impl State {
     pub(super) fn plan(&mut self, client: usize) -> Journey {
         self.request_count += 1;
         self.last_client = Some(client);
-        let fate = self.faults.choose(&mut self.chance);
+        let delivery = self.faults.choose(&mut self.chance);
         let way_there = self.chance.duration_below(self.faults.delay_max);
-        let lateness = match fate {
-            Fate::Late => self.chance.duration_below(self.faults.late_max),
+        let lateness = match delivery {
+            RequestDelivery::Late => self.chance.duration_below(self.faults.late_max),
             _ => Duration::ZERO,
         };
         Journey {
-            fate,
+            delivery,
             way_there,
             way_back: self.chance.duration_below(self.faults.delay_max),
             arrival: way_there + lateness,

@@ -32,7 +32,7 @@ const BURST_MAX: usize = 4;
 
 /// The state of all threads at one time.
 #[derive(Default)]
-struct Look {
+struct ThreadReadiness {
     runnable: Vec<usize>,
     /// The earliest time at which another thread can run.
     next_ns: Option<u64>,
@@ -60,16 +60,16 @@ impl World {
     /// Runs while `goes_on` returns true. Returns false if `goes_on` ended the run, true at `deadline`.
     pub fn run_while(&self, deadline: Instant, goes_on: impl Fn() -> bool) -> Result<bool, Stuck> {
         let deadline_ns = deadline.as_nanos();
-        let mut look = Look::default();
+        let mut readiness = ThreadReadiness::default();
         while goes_on() {
             self.net.deliver_until(self.now_ns.get());
-            self.look(&mut look);
-            if !look.runnable.is_empty() {
-                let next = self.chance.borrow_mut().index(look.runnable.len());
-                self.run_thread(look.runnable[next])?;
+            self.poll_readiness(&mut readiness);
+            if !readiness.runnable.is_empty() {
+                let next = self.chance.borrow_mut().index(readiness.runnable.len());
+                self.run_thread(readiness.runnable[next])?;
                 continue;
             }
-            let next_ns = match (look.next_ns, self.net.next_event_ns()) {
+            let next_ns = match (readiness.next_ns, self.net.next_event_ns()) {
                 (Some(a), Some(b)) => Some(a.min(b)),
                 (a, b) => a.or(b),
             };
@@ -87,9 +87,9 @@ impl World {
         Ok(false)
     }
 
-    fn look(&self, look: &mut Look) {
-        look.runnable.clear();
-        look.next_ns = None;
+    fn poll_readiness(&self, readiness: &mut ThreadReadiness) {
+        readiness.runnable.clear();
+        readiness.next_ns = None;
         let now_ns = self.now_ns.get();
         let hosts = self.hosts.borrow();
         let processes = self.processes.borrow();
@@ -114,9 +114,13 @@ impl World {
             let unblocked_ns = blocked_by.map_or(0, |requests| host.disk.machine().completion_ns(requests));
             let possible_ns = wanted_ns.max(host.busy_until_ns).max(unblocked_ns);
             if possible_ns <= now_ns {
-                look.runnable.push(index);
+                readiness.runnable.push(index);
             } else {
-                look.next_ns = Some(look.next_ns.map_or(possible_ns, |next| next.min(possible_ns)));
+                readiness.next_ns = Some(
+                    readiness
+                        .next_ns
+                        .map_or(possible_ns, |next| next.min(possible_ns)),
+                );
             }
         }
     }

@@ -20,7 +20,7 @@ use super::disk_task::Op;
 use super::files::{self, Files};
 use super::identity::Identity;
 use super::network::{ChangeOutcome, QuorumPeers};
-use super::pending::{Fate, PendingAppend, fate};
+use super::pending::{AppendOutcome, PendingAppend, append_outcome};
 use super::{election_state, encode};
 use crate::quorum::{
     Action, Core, Description, Entry, Event, FetchOutcome, FetchResponse, FetchSnapshotResponse, LeaderView,
@@ -497,8 +497,8 @@ impl Host {
                 epoch,
                 answer,
             } = pending;
-            let result = match fate(&core, committed, appended, epoch) {
-                Fate::Open => {
+            let result = match append_outcome(&core, committed, appended, epoch) {
+                AppendOutcome::Open => {
                     open.push(PendingAppend {
                         appended,
                         epoch,
@@ -506,9 +506,9 @@ impl Host {
                     });
                     continue;
                 }
-                Fate::Committed => Ok(appended),
-                Fate::Never(current) => Err(AppendError::Fenced { own: epoch, current }),
-                Fate::Unknown => {
+                AppendOutcome::Committed => Ok(appended),
+                AppendOutcome::Never(current) => Err(AppendError::Fenced { own: epoch, current }),
+                AppendOutcome::Unknown => {
                     let untold = std::io::Error::other(
                         "a snapshot replaced the part of the log that shows the result of an append",
                     );

@@ -15,7 +15,7 @@ pub(super) struct PendingAppend {
 
 /// The result of an append, derived from the committed records.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum AppendOutcome {
     Open,
     Committed,
     /// A record of this later epoch is committed at or before its offset, so it will never be committed.
@@ -26,21 +26,26 @@ pub(super) enum Fate {
 
 /// Losing leadership does not decide the result, because the successor may have the batch. The first
 /// committed record of a later epoch does, since epochs ascend along the log.
-pub(super) fn fate(core: &Core, committed: Offset, appended: Appended, epoch: ControllerEpoch) -> Fate {
+pub(super) fn append_outcome(
+    core: &Core,
+    committed: Offset,
+    appended: Appended,
+    epoch: ControllerEpoch,
+) -> AppendOutcome {
     let log = core.log();
     if appended.base_offset < log.start_offset() && appended.last_offset < committed {
-        return Fate::Unknown;
+        return AppendOutcome::Unknown;
     }
     if appended.last_offset < committed {
         return match log.epoch_at(appended.base_offset) {
-            Some(found) if found == epoch => Fate::Committed,
-            Some(found) => Fate::Never(found),
-            None => Fate::Unknown,
+            Some(found) if found == epoch => AppendOutcome::Committed,
+            Some(found) => AppendOutcome::Never(found),
+            None => AppendOutcome::Unknown,
         };
     }
     let last_committed = log.epoch_before(committed);
     if committed > Offset::ZERO && last_committed > epoch {
-        return Fate::Never(last_committed);
+        return AppendOutcome::Never(last_committed);
     }
-    Fate::Open
+    AppendOutcome::Open
 }

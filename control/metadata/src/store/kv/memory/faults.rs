@@ -71,7 +71,7 @@ impl Faults {
 }
 
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum RequestDelivery {
     Answered,
     /// It is applied, but the answer is lost.
     Done,
@@ -85,7 +85,7 @@ pub(super) enum Fate {
 pub(super) struct Trip {
     pub(super) there: Duration,
     pub(super) back: Duration,
-    pub(super) fate: Fate,
+    pub(super) delivery: RequestDelivery,
 }
 
 /// Draws no random number for a rate of zero, so that a plan without a fault runs as if the fault did not

@@ -17,7 +17,7 @@ pub use watch::MemoryWatch;
 use super::{
     Found, KeepAlive, KeyRange, KeyValue, LeaseId, Limits, Order, Outcome, Revision, StoreError, Transaction,
 };
-use faults::Fate;
+use faults::RequestDelivery;
 use world::{NO_SPACE, World};
 
 /// The same as etcd's.
@@ -134,7 +134,7 @@ impl MemoryStore {
             world.pass_time(reactor::now());
             world.is_reachable(self.id).then(|| look(&world))
         };
-        let found = found.filter(|_| trip.fate == Fate::Answered);
+        let found = found.filter(|_| trip.delivery == RequestDelivery::Answered);
         reactor::sleep(trip.back).await;
         found.ok_or_else(unavailable)
     }
@@ -142,10 +142,10 @@ impl MemoryStore {
     pub(super) async fn transact(&self, transaction: &Transaction) -> Outcome {
         let trip = self.cluster.lock().trip(self.id);
         reactor::sleep(trip.there).await;
-        let late = match trip.fate {
-            Fate::Answered | Fate::Done => None,
-            Fate::Late(delay) => Some(delay),
-            Fate::Dropped => return Outcome::Unknown("lost on its way".to_owned()),
+        let late = match trip.delivery {
+            RequestDelivery::Answered | RequestDelivery::Done => None,
+            RequestDelivery::Late(delay) => Some(delay),
+            RequestDelivery::Dropped => return Outcome::Unknown("lost on its way".to_owned()),
         };
         if let Some(delay) = late {
             let (store, transaction) = (self.clone(), transaction.clone());
@@ -160,7 +160,7 @@ impl MemoryStore {
         let outcome = self.apply(transaction);
         reactor::sleep(trip.back).await;
         match outcome {
-            Some(outcome) if trip.fate == Fate::Answered => outcome,
+            Some(outcome) if trip.delivery == RequestDelivery::Answered => outcome,
             Some(_) => Outcome::Unknown("the answer was lost".to_owned()),
             None => Outcome::Unknown("the store is not there".to_owned()),
         }
@@ -178,12 +178,12 @@ impl MemoryStore {
         let changed = {
             let mut world = self.cluster.lock();
             world.pass_time(reactor::now());
-            let arrives = world.is_reachable(self.id) && trip.fate != Fate::Dropped;
+            let arrives = world.is_reachable(self.id) && trip.delivery != RequestDelivery::Dropped;
             arrives.then(|| change(&mut world))
         };
         reactor::sleep(trip.back).await;
         changed
-            .filter(|_| trip.fate == Fate::Answered)
+            .filter(|_| trip.delivery == RequestDelivery::Answered)
             .ok_or_else(unavailable)
     }
 

@@ -9,7 +9,7 @@ use engine::planted::{self, Bug};
 use reactor::{Chance, Instant};
 
 use super::LIMITS;
-use super::faults::{Fate, Faults, Fence, Trip, happens};
+use super::faults::{Faults, Fence, RequestDelivery, Trip, happens};
 use crate::store::kv::{
     Change, Found, KeepAlive, KeyRange, KeyValue, LeaseId, Order, Outcome, Rejection, Revision, Step,
     Transaction, Version,
@@ -97,19 +97,19 @@ impl World {
             let length = self.chance.duration_below(faults.full_max);
             self.full_until = Some(reactor::now() + length);
         }
-        let fate = if happens(&mut self.chance, faults.unknown_per_mille) {
+        let delivery = if happens(&mut self.chance, faults.unknown_per_mille) {
             match self.chance.next_u64() % 3 {
-                0 => Fate::Dropped,
-                1 => Fate::Done,
-                _ => Fate::Late(self.chance.duration_below(faults.late_max)),
+                0 => RequestDelivery::Dropped,
+                1 => RequestDelivery::Done,
+                _ => RequestDelivery::Late(self.chance.duration_below(faults.late_max)),
             }
         } else {
-            Fate::Answered
+            RequestDelivery::Answered
         };
         Trip {
             there: self.chance.duration_below(faults.delay_max),
             back: self.chance.duration_below(faults.delay_max),
-            fate,
+            delivery,
         }
     }
 
