@@ -20,10 +20,9 @@ def hold_back(link, topic):
     return link.source.end(topic)
 
 
-def ahead_of_mirror(scene, *groups):
+def ahead_of_mirror(scene, source, *groups):
     """The groups have committed 20 offsets beyond the end of the mirror. Returns the link, the topic and that end."""
-    source = scene.lab.kafka
-    link, topic = scene.link(), source.create(scene.name)
+    link, topic = scene.link(source), source.create(scene.name)
     end = hold_back(link, topic)
     source.write(topic, ["late"] * 20)
     for group in groups:
@@ -42,7 +41,7 @@ def join(link, group, topic, protocol):
 
 def early(scene):
     """consumers of librdkafka and Java that reach a lagging standby before its failover read all new records"""
-    link, topic, end = ahead_of_mirror(scene, "early-c", "early-java")
+    link, topic, end = ahead_of_mirror(scene, scene.lab.kafka, "early-c", "early-java")
     client, expected = join(link, "early-c", topic, "classic"), list(range(end + 30))
     with ThreadPoolExecutor() as threads:
         java = threads.submit(with_java, link.target, topic, "early-java", len(expected))
@@ -55,13 +54,24 @@ def early(scene):
 
 
 def released(scene):
-    """a consumer that waits for its offset repeats nothing when the mirror arrives there"""
-    link, topic, end = ahead_of_mirror(scene, "released")
+    """a consumer that waits for its offset repeats nothing when the mirror arrives there, also while the source is down"""
+    source = scene.ringlog()
+    other = source.create("released-other")
+    link, topic, end = ahead_of_mirror(scene, source, "released", "released-late")
+    # The link no longer writes or deletes this group's offsets, so its commit stays marked as ahead of the mirror.
+    link.await_state(other, "copying")
+    link.target.client.set_offset("released-late", other, 0)
+    source.run("group", "delete", "released-late")
     client = join(link, "released", topic, "consumer")
     link.source.write(topic, ["next"])
     link.run("alter", "--throttle", "100MB")
     same(client.take("released", 1), [end + 20])
     client.leave("released")
+    source.brokers.kill()
+    link.await_problem("unreachable")
+    client.join("released-late", topic, "consumer", reset="latest")
+    same(client.take("released-late", 1), [end + 20])
+    client.leave("released-late")
 
 
 def rewound(scene):
@@ -94,6 +104,7 @@ def output_lags(scene):
     source.write(invoices, ["x"] * 7)
     source.client.set_offset(group, orders, 10)
     link.await_offset(group, orders)
+    link.wait(lambda: f"until {invoices}-0 catches up" in link.run("status"), "the partition that holds the offsets back")
     for side in [source, target]:
         side.brokers.kill()
     target.brokers.start()

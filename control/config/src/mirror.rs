@@ -87,6 +87,11 @@ impl MirrorTopic {
         configs.get(MIRROR).map(|text| MirrorTopic::read(text))
     }
 
+    /// Whether the topic is read-only just while a link finds out if it is empty.
+    pub fn is_adoption_fence(&self) -> bool {
+        self.link_id.is_nil() && self.phase == MirrorPhase::Promoting
+    }
+
     pub(super) fn read(text: &str) -> MirrorTopic {
         MirrorTopic::parse(text).unwrap_or_else(|_| MirrorTopic {
             link: String::new(),

@@ -249,6 +249,16 @@ pub struct GroupsStatus {
     pub moved: Vec<String>,
     /// Groups with members in both clusters. They process each record twice.
     pub in_both_clusters: Vec<String>,
+    /// A partition that keeps the failover offsets of all groups from advancing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_back_by: Option<LaggingPartition>,
+}
+
+/// A partition whose last stable offset here has not reached the end that the source had in an earlier round.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LaggingPartition {
+    pub topic: String,
+    pub partition: PartitionId,
 }
 
 /// Something of the source that the link does not copy.

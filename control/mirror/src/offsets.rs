@@ -24,11 +24,17 @@
 //! | moved | the source has advanced since the last local change, no local offset is above it, and no member is here | follows |
 //! | moved | another topic of the group has just returned, and this one has the source's offsets | follows |
 
+mod outdated;
+mod stored;
+
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use types::{LeaderEpoch, Offset, PartitionId, Timestamp};
 use uuid::Uuid;
+
+pub use outdated::{IdleGroup, IdleTopic, OffsetCleanup};
+pub use stored::CommitContext;
 
 /// What the copy remembers about one group. It takes a few words for each partition.
 #[derive(Debug)]

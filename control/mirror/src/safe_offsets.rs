@@ -5,7 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use types::{Offset, TopicIdPartition};
+use types::{Offset, PartitionId, TopicIdPartition};
+
+use crate::LaggingPartition;
 
 /// By group.
 pub type GroupOffsets = BTreeMap<String, BTreeMap<TopicIdPartition, Offset>>;
@@ -17,6 +19,7 @@ pub struct SafeOffsets {
     safe: GroupOffsets,
     /// Newer offsets, and the source's ends just after them. They stay until they are safe, or a steady lag would never let any be.
     waiting: Option<(GroupOffsets, Ends)>,
+    held_back_by: Option<LaggingPartition>,
 }
 
 impl SafeOffsets {
@@ -30,6 +33,11 @@ impl SafeOffsets {
         self.waiting.is_none()
     }
 
+    /// A partition for which newer offsets have waited since an earlier round.
+    pub fn held_back_by(&self) -> Option<&LaggingPartition> {
+        self.held_back_by.as_ref()
+    }
+
     pub fn get(&self, group: &str, partition: TopicIdPartition) -> Option<Offset> {
         self.safe.get(group)?.get(&partition).copied()
     }
@@ -37,38 +45,46 @@ impl SafeOffsets {
     /// `source` has the high watermarks, read after `offsets`. `local` has the last stable offsets of the mirrors: a transaction's commit
     /// of offsets can be visible before its markers, and a failover would abort its records.
     pub fn advance(&mut self, offsets: GroupOffsets, source: Ends, local: &Ends) {
-        // Later ends serve as well. They help if a topic was deleted or truncated.
-        let is_reached = |earlier: &Ends| {
-            source.iter().all(|(topic, ends)| {
-                let end_of = |ends: &Ends, index: usize| {
-                    ends.get(topic)
-                        .and_then(|ends| ends.get(index).copied())
-                        .unwrap_or(Offset::ZERO)
-                };
-                ends.iter().enumerate().all(|(index, end)| {
-                    let copied = end_of(local, index).max(Offset::ZERO);
-                    [*end, end_of(earlier, index)]
-                        .iter()
-                        .any(|end| end.is_some() && *end <= copied)
-                })
-            })
-        };
-        if is_reached(&source) {
-            (self.safe, self.waiting) = (offsets, None);
+        if first_lagging(&source, &source, local).is_none() {
+            (self.safe, self.waiting, self.held_back_by) = (offsets, None, None);
             return;
         }
-        if let Some((safe, _)) = self.waiting.take_if(|(_, ends)| is_reached(ends)) {
+        let lagging = self
+            .waiting
+            .as_ref()
+            .and_then(|(_, earlier)| first_lagging(&source, earlier, local));
+        if let Some((safe, _)) = self.waiting.take_if(|_| lagging.is_none()) {
             self.safe = safe;
         }
+        self.held_back_by = lagging.filter(|_| self.safe != offsets);
         self.waiting
             .take_if(|(_, ends)| ends.values().flatten().any(|end| !end.is_some()));
         self.waiting.get_or_insert((offsets, source));
     }
 }
 
+/// The first partition that has reached neither the source's `earlier` end nor its present one, which is lower after a truncation.
+fn first_lagging(source: &Ends, earlier: &Ends, local: &Ends) -> Option<LaggingPartition> {
+    source.iter().find_map(|(topic, ends)| {
+        let end_of = |ends: &Ends, index: usize| {
+            ends.get(topic)
+                .and_then(|ends| ends.get(index).copied())
+                .unwrap_or(Offset::ZERO)
+        };
+        let index = (0..ends.len()).find(|&index| {
+            let copied = end_of(local, index).max(Offset::ZERO);
+            let is_reached = |end: Offset| end.is_some() && end <= copied;
+            !is_reached(ends[index]) && !is_reached(end_of(earlier, index))
+        })?;
+        Some(LaggingPartition {
+            topic: topic.clone(),
+            partition: PartitionId(index as i32),
+        })
+    })
+}
+
 #[cfg(test)]
 mod tests {
-    use types::PartitionId;
     use uuid::Uuid;
 
     use super::*;
@@ -102,6 +118,20 @@ mod tests {
     fn safe_offsets_follow_a_steady_lag() {
         let rows = [(1, 30, 10), (2, 40, 20), (3, 50, 30), (4, 60, 40), (5, 70, 50)];
         assert_eq!(safe_after(&rows), [-1, -1, 1, 1, 3]);
+    }
+
+    /// Breaks in production: a failover moves all groups far back, and the status has named no partition or only a busy one.
+    #[test]
+    fn the_partition_that_does_not_catch_up_is_named() {
+        let mut safe = SafeOffsets::default();
+        let ends = |ends: [i64; 2]| Ends::from([("invoices".to_owned(), ends.map(Offset).to_vec())]);
+        let rounds = [([10, 5], [9, 4]), ([20, 5], [19, 4]), ([30, 5], [29, 5])];
+        let named = rounds.map(|(source, local)| {
+            let offsets = GroupOffsets::from([("billing".to_owned(), BTreeMap::new())]);
+            safe.advance(offsets, ends(source), &ends(local));
+            safe.held_back_by().map(|lagging| lagging.partition.0)
+        });
+        assert_eq!(named, [None, Some(1), None]);
     }
 
     #[test]

@@ -114,6 +114,10 @@ pub fn hide(status: &mut LinkStatus, shows_topic: impl Fn(&str) -> bool, shows_g
         .omissions
         .retain(|omission| is_shown(&omission.topic) && omission.group.as_deref().is_none_or(&shows_group));
     status.topics.retain(|topic| shows_topic(&topic.name));
+    status
+        .groups
+        .held_back_by
+        .take_if(|lagging| !shows_topic(&lagging.topic));
     status.groups.moved.retain(|group| shows_group(group));
     status.groups.in_both_clusters.retain(|group| shows_group(group));
     for report in status
@@ -400,6 +404,10 @@ mod tests {
         facts.failovers.insert(shown.id, report);
         facts.upkeep.problems = vec![of_topic("secret-2", ProblemKind::NameTaken)];
         facts.upkeep.omissions = vec![crate::Omission::of_group("secret", "config x", "Unknown.")];
+        facts.upkeep.groups.held_back_by = Some(crate::LaggingPartition {
+            topic: "secret".to_owned(),
+            partition: types::PartitionId(0),
+        });
         facts.upkeep.groups.moved = vec!["secret".to_owned()];
         facts.upkeep.groups.in_both_clusters = vec!["secret".to_owned()];
         let mut status = merge(facts, Partitions::All);

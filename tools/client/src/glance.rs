@@ -24,12 +24,18 @@ impl Cluster {
     /// The ends of those partitions that exist, that the client may describe, and whose leaders answer.
     #[reactor::boxed(?Send)]
     pub async fn known_ends(&self, partitions: BTreeSet<(&str, i32)>) -> Result<Offsets, AskError> {
-        let mut names: Vec<&str> = partitions.iter().map(|(topic, _)| *topic).collect();
-        names.dedup();
-        let found = self.metadata(Some(&names)).await?.topics;
-        let topics: Vec<Topic> = found.into_iter().flat_map(Topic::from_metadata).collect();
+        let topics = self
+            .known_topics(partitions.iter().map(|(topic, _)| *topic).collect())
+            .await?;
         let is_wanted = |topic: &str, index| partitions.contains(&(topic, index));
         Ok(self.known_offsets(&topics, is_wanted, OffsetSpec::Latest).await)
+    }
+
+    /// The named topics that exist, and that the client may describe. `names` is sorted, and may have duplicates.
+    pub async fn known_topics(&self, mut names: Vec<&str>) -> Result<Vec<Topic>, AskError> {
+        names.dedup();
+        let found = self.metadata(Some(&names)).await?.topics;
+        Ok(found.into_iter().flat_map(Topic::from_metadata).collect())
     }
 
     /// The answer of each live broker to its own question, and the failures by broker id.

@@ -10,6 +10,7 @@ use coordinator::VisibleTopics;
 use metadata::controller::MirrorChange;
 use metadata::image::ClusterImage;
 use mirror::status::{Partitions, merge};
+use mirror::topics::AdoptionBackoff;
 use mirror::{LinkChange, MirrorRequest, MirrorResponse, Refusal, RollbackStep};
 use node::{MirrorCall, ServiceJob};
 use reactor::join_all;
@@ -191,7 +192,16 @@ async fn create_mirrors(
     topics: &SourceTopics,
     timeout: Duration,
 ) -> Option<TopicsOutcome> {
-    let syncing = catalog::sync_topics(&host.main, &host.node, source, link, topics, ConfigRefresh::None);
+    let mut backoff = AdoptionBackoff::default();
+    let syncing = catalog::sync_topics(
+        &host.main,
+        &host.node,
+        source,
+        link,
+        topics,
+        ConfigRefresh::None,
+        &mut backoff,
+    );
     reactor::timeout(timeout, Box::pin(syncing)).await.ok()
 }
 

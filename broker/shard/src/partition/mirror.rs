@@ -6,7 +6,7 @@
 use std::cell::{Cell, RefCell};
 
 use bytes::BytesMut;
-use config::{MirrorPhase, MirrorTopic, TopicConfig};
+use config::{MirrorTopic, TopicConfig};
 use engine::batch::BatchHeader;
 use engine::log::{Appended, FollowerAppendError};
 use node::log_dirs::Truncated;
@@ -60,8 +60,7 @@ impl Partition {
     /// Whether a link is finding out if the topic is empty. If it is not, it takes writes again in a moment.
     pub(crate) fn is_fenced_for_adoption(&self) -> bool {
         let mark = self.mirror.mark.borrow();
-        mark.as_ref()
-            .is_some_and(|mark| mark.link_id.is_nil() && mark.phase == MirrorPhase::Promoting)
+        mark.as_ref().is_some_and(|mark| mark.is_adoption_fence())
     }
 
     /// Whether this replica leads in `epoch`, and takes the batches of the source.

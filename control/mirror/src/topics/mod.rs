@@ -1,9 +1,11 @@
 //! Which topics of the source become mirrors, and which configs they get. No rule here deletes a topic.
 
+mod backoff;
 mod configs;
 mod empty;
 mod verdict;
 
+pub use backoff::AdoptionBackoff;
 pub use configs::{Carried, ConfigRules, SourceConfig, Target};
 pub use empty::{Content, judge_empty};
 pub use verdict::{

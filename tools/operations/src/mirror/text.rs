@@ -88,7 +88,16 @@ pub fn groups(groups: &GroupsStatus) -> String {
         0 => String::new(),
         count => format!("; {} moved to this cluster", counted(count, "group")),
     };
-    format!("the offsets of {copied} were copied {} ago{moved}", duration(age))
+    let held_back = groups.held_back_by.as_ref().map_or_else(String::new, |lagging| {
+        format!(
+            "; a failover uses older offsets until {}-{} catches up",
+            lagging.topic, lagging.partition
+        )
+    });
+    format!(
+        "the offsets of {copied} were copied {} ago{moved}{held_back}",
+        duration(age)
+    )
 }
 
 /// The settings that differ from the defaults.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use client::Cluster;
 use config::MirrorLink;
 use metadata::controller::{ApiError, MirrorChange};
+use mirror::topics::AdoptionBackoff;
 use mirror::{Problem, ProblemKind};
 use node::Node;
 use shard::Router;
@@ -47,6 +48,7 @@ pub async fn sync_topics(
     link: &MirrorLink,
     topics: &SourceTopics,
     configs: ConfigRefresh,
+    backoff: &mut AdoptionBackoff,
 ) -> TopicsOutcome {
     let Some(image) = local::image(main).await else {
         return TopicsOutcome::default();
@@ -58,17 +60,26 @@ pub async fn sync_topics(
     Box::pin(plan.read_configs(main, node, source)).await;
     let (mut changes, mut outcome) = (plan.changes, plan.outcome);
     keep_same_topics(source, topics, &mut changes, &mut outcome).await;
-    let (empty, others): (Vec<_>, Vec<_>) = changes
+    let (mut empty, others): (Vec<Change>, Vec<Change>) = changes
         .into_iter()
         .partition(|change| plan.empty.contains(&change.topic.name));
     let mut failures = apply(main, link, others).await;
+    backoff.retain(&plan.empty);
+    empty.retain(|change| {
+        let rejection = backoff.recent_rejection(reactor::now(), &change.topic.name);
+        failures.extend(rejection.map(|problem| (change.topic.name.clone(), problem.clone())));
+        rejection.is_none()
+    });
     // Only the controller's broker adopts, because a controller of an earlier release could not read these commands.
     if node.control.controller() == Some(node.id) {
         for chunk in chunks(empty) {
             let count = chunk.len();
             let proven = Box::pin(adoption::fence(main, node, link, chunk)).await;
             outcome.is_complete &= proven.len() == count;
-            failures.extend(apply(main, link, proven).await);
+            for (name, problem) in apply(main, link, proven).await {
+                backoff.handle_rejection(reactor::now(), &name, problem.clone());
+                failures.push((name, problem));
+            }
         }
         adoption::lift_fences(main, link).await;
     } else {

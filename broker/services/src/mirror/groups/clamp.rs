@@ -7,7 +7,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{AskError, Cluster, Commits, Committed, GroupType, ListedGroup, OffsetSpec, Offsets, Topic};
+use client::{AskError, Cluster, Commits, Committed, GroupType, ListedGroup, OffsetSpec, Offsets};
 use mirror::offsets::Copied;
 use mirror::{Clamp, Problem, ProblemKind};
 use types::{ErrorCode, LeanCollect, Offset, PartitionId};
@@ -194,11 +194,10 @@ fn problem_without_group(error: &AskError) -> Problem {
     )
 }
 
+/// Fails if a leader does not answer, because a group could otherwise be moved below the log start.
 async fn log_starts(local: &Cluster, ends: &Ends) -> Result<Offsets, AskError> {
-    let mut names: Vec<&str> = ends.keys().map(|(topic, _)| topic.as_str()).collect();
-    names.dedup();
-    let found = local.metadata(Some(&names)).await?.topics;
-    let topics: Vec<Topic> = found.into_iter().flat_map(Topic::from_metadata).collect();
+    let names = ends.keys().map(|(topic, _)| topic.as_str());
+    let topics = local.known_topics(names.collect()).await?;
     let is_wanted = |topic: &str, index| ends.contains_key(&(topic.to_owned(), PartitionId(index)));
     local.offsets_now(&topics, is_wanted, OffsetSpec::Earliest).await
 }

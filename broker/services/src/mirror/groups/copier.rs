@@ -70,6 +70,13 @@ impl GroupCopier {
         outcome
     }
 
+    /// Replaces a round while the source is unreachable. After a failure, the next call tries again.
+    pub async fn round_without_source(&self, main: &Rc<Router>, local: &Cluster, link: &MirrorLink) {
+        if let Ok(round) = Round::begin(main, link).await {
+            self.release_all(&round, local).await;
+        }
+    }
+
     /// Waits for the commits that a dropped round has sent. Otherwise one of them could replace a clamped offset.
     pub async fn settle(&self) {
         if let Some(lanes) = self.lanes.get() {
@@ -104,6 +111,7 @@ impl GroupCopier {
         let mut moved = round.notes.moved_now(self.states.get_mut(), existing.as_ref());
         if let Err(error) = &listed {
             round.outcome().fail_at_source(error);
+            Box::pin(self.release_all(round, local)).await;
         }
         notes::save(round, &moved).await;
         moved.extend(std::mem::take(&mut round.outcome().moved));
@@ -111,6 +119,16 @@ impl GroupCopier {
             self.configs.copy_if_due(round, source, listing, &moved).await;
         }
         round.outcome().moved = moved.into_iter().collect();
+    }
+
+    async fn release_all(&self, round: &Round<'_>, local: &Cluster) {
+        if round.has_copying_topics()
+            && let Some(here) = list_here(round, local, &[]).await
+        {
+            let lane = self.lanes.get_or_init(|| Lanes::beside(local)).first();
+            let groups = Vec::from_iter(here.groups.values());
+            Box::pin(local_groups::release_reached(round, lane, &groups)).await;
+        }
     }
 
     /// Returns the groups of both clusters, if all brokers have listed theirs.
@@ -144,7 +162,7 @@ impl GroupCopier {
             .await
             .unwrap_or_else(|| round.image.clone());
         let lanes = self.lanes.get_or_init(|| Lanes::beside(local));
-        Writer::new(round, &here, &self.states, &self.ends)
+        let finished = Writer::new(round, &here, &self.states, &self.ends)
             .copy(lanes, &image, &groups)
             .await;
         let follows = |group: &str| {
@@ -153,13 +171,11 @@ impl GroupCopier {
                 .get(group)
                 .is_some_and(|state| !state.is_moved())
         };
-        Box::pin(local_groups::sweep(
-            round,
-            source,
-            lanes.first(),
-            &here,
-            &groups,
-            &follows,
+        let others = Vec::from_iter(here.groups.values().filter(|group| !finished.contains(&group.id)));
+        let lane = lanes.first();
+        Box::pin(local_groups::release_reached(round, lane, &others)).await;
+        Box::pin(local_groups::clean_up(
+            round, source, lane, &others, &groups, &follows,
         ))
         .await;
         round.outcome().has_local_members = here.groups.values().any(|group| group.has_members());

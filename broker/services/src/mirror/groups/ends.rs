@@ -1,9 +1,8 @@
 //! Reads the log ends of both clusters, which decide what a copied commit stores for a failover.
 
 use client::{Cluster, GroupType};
-use config::MirrorPhase;
 use metadata::controller::mirror_stop;
-use mirror::offsets::{Commits, Copied};
+use mirror::offsets::{CommitContext, Commits};
 use mirror::safe_offsets::{Ends, GroupOffsets, SafeOffsets};
 use mirror::{Problem, SourceEnds};
 use types::{LeanCollect, Offset, PartitionId, TopicIdPartition};
@@ -16,7 +15,7 @@ use crate::mirror::upkeep::source_ends::{self, Isolation};
 #[derive(Default)]
 pub struct CopiedEnds {
     safe: SafeOffsets,
-    /// Of the mirrors, as of the last round that had new offsets.
+    /// The log ends of the mirrors, as of the last round that had new offsets.
     local: SourceEnds,
     /// The position of the metadata when the mirrors last had everything. A truncation changes it.
     level_at: Option<Offset>,
@@ -57,6 +56,7 @@ impl CopiedEnds {
             }
             (Err(problem), _) | (_, Err(problem)) => round.outcome().delay(problem),
         }
+        round.outcome().held_back_by = self.safe.held_back_by().cloned();
     }
 
     /// The group's commits for a topic, as this cluster must store them. `stored` are the present ones.
@@ -64,38 +64,20 @@ impl CopiedEnds {
         let (target, mut commits) = (&round.targets[topic], group.offsets[topic].clone());
         let ends = self.local.get(topic).and_then(|logs| logs.as_ref().ok());
         for (partition, commit) in &mut commits {
-            // A commit from before an adoption belongs to records that are truncated.
-            let earlier = (stored.get(partition))
-                .filter(|stored| stored.copied.is_some() || !round.notes.is_just_adopted(target))
-                .map(|stored| {
-                    stored
-                        .copied
-                        .map_or(stored.offset, |copied| copied.failover_offset)
-                });
-            let safe = self
-                .safe
-                .get(&group.id, TopicIdPartition::new(target.id, *partition));
-            let failover_offset = safe.or(earlier).unwrap_or(Offset::ZERO).min(commit.offset);
             let end = ends
                 .zip(partition.index())
                 .and_then(|(logs, index)| logs.ends.get(index));
-            match (group.kind, target.mark.phase) {
-                // A share group can store only one offset.
-                (GroupType::Share, MirrorPhase::Copying) => commit.offset = failover_offset,
-                (GroupType::Share, _) => {}
-                (_, phase) if !phase.copies() => commit.copied = Some(Copied::safe(commit.offset)),
-                _ => {
-                    let is_ahead = commit.offset
-                        > end
-                            .copied()
-                            .filter(|end| end.is_some())
-                            .unwrap_or(failover_offset);
-                    commit.copied = Some(Copied {
-                        failover_offset,
-                        is_ahead,
-                    });
-                }
-            }
+            let context = CommitContext {
+                is_share: group.kind == GroupType::Share,
+                phase: target.mark.phase,
+                is_adopted: round.notes.is_just_adopted(target),
+                stored: stored.get(partition),
+                safe_offset: self
+                    .safe
+                    .get(&group.id, TopicIdPartition::new(target.id, *partition)),
+                end: end.copied().filter(|end| end.is_some()),
+            };
+            context.adapt(commit);
         }
         commits
     }
@@ -119,24 +101,24 @@ fn of_mirrors(round: &Round<'_>, groups: &[SourceGroup]) -> GroupOffsets {
 
 /// The ends of the topics that the link copies, or whose mirrors it has yet to create.
 async fn read_source(round: &Round<'_>, source: &Cluster) -> Result<Ends, Problem> {
-    let topics = source
+    let mut topics = source
         .metadata(None)
         .await
         .map_err(|error| problem_of(&error))?
         .topics;
-    let names = topics.iter().filter_map(|topic| {
-        let name: &str = &topic.name.as_ref()?.0;
-        let is_copied = match round.targets.get(name) {
+    topics.retain(|topic| {
+        let Some(name) = &topic.name else { return false };
+        let name: &str = &name.0;
+        match round.targets.get(name) {
             Some(target) => target.mark.phase.copies() && target.copies(topic.topic_id),
             None => {
                 let is_selected =
                     !topic.is_internal && !round.link.is_closed && round.selection.has_topic(name);
                 is_selected && round.image.topic_by_name(name).is_none()
             }
-        };
-        is_copied.then_some(name)
+        }
     });
-    let read = source_ends::read(source, &Vec::from_iter(names), &[Isolation::Uncommitted]).await?;
+    let read = source_ends::read_topics(source, &topics, &[Isolation::Uncommitted]).await;
     round.outcome().has_lost_source |= read.has_lost_source;
     let ends = read.ends.into_iter();
     Ok(ends

@@ -2,35 +2,79 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{AskError, Cluster, Commits, Committed, GroupListing, GroupType, ListedGroup, TopicPartitions};
+use client::{AskError, Cluster, Commits, Committed, GroupType, ListedGroup, TopicPartitions};
 use metadata::controller::promotion_ends;
-use types::{ErrorCode, LeanCollect, PartitionId};
+use mirror::offsets::{IdleGroup, IdleTopic, OffsetCleanup};
+use types::{ErrorCode, LeanCollect};
 
 use super::lanes::Lane;
 use super::round::Round;
-use super::source_groups::{GROUPS_PER_READ, SourceGroup, batches, same_topics};
+use super::source_groups::{GROUPS_PER_READ, SourceGroup, batches, by_topic, same_topics};
 
-/// `follows` says whether an earlier round has copied the group, and found no local commit.
-pub async fn sweep(
+/// Lets members start at the offsets that the mirrors have reached. It does not need the source.
+pub async fn release_reached(round: &Round<'_>, lane: &Lane, here: &[&ListedGroup]) {
+    let running = Vec::from_iter(
+        here.iter()
+            .copied()
+            .filter(|group| group.has_members() && !group.is_share()),
+    );
+    let change = async |group: &ListedGroup, _: GroupType, commits: Commits| {
+        Box::pin(release(lane, group, commits)).await
+    };
+    change_each(round, lane, &running, change).await;
+}
+
+/// Deletes or rewinds the offsets that the source does not have. `follows` gives [`IdleGroup::follows`].
+pub async fn clean_up(
     round: &Round<'_>,
     source: &Cluster,
     lane: &Lane,
-    here: &GroupListing,
+    here: &[&ListedGroup],
     groups: &[SourceGroup],
     follows: &dyn Fn(&str) -> bool,
 ) {
-    if !round.targets.values().any(|target| target.mark.phase.copies()) {
-        return;
-    }
     let at_source: BTreeMap<&str, &SourceGroup> = groups
         .iter()
         .map(|group| (group.id.as_str(), group))
         .lean_collect();
-    for batch in batches(
-        here.groups
-            .values()
-            .filter(|group| round.selection.has_group(&group.id)),
-    ) {
+    let change = async |group: &ListedGroup, kind: GroupType, commits: Commits| {
+        let idle = IdleGroup {
+            is_share: group.is_share(),
+            is_noted: round.notes.names(&group.id),
+            follows: follows(&group.id),
+            topics: idle_topics(round, at_source.get(group.id.as_str()).copied(), kind, commits),
+        };
+        match idle.cleanup() {
+            OffsetCleanup::Delete(gone) => Box::pin(delete(round, source, lane, kind, &group.id, gone)).await,
+            OffsetCleanup::Rewind(ends) if ends.is_empty() => Ok(()),
+            OffsetCleanup::Rewind(ends) => {
+                let ends = ends.into_iter().map(|(topic, index, end)| {
+                    ((topic, index.0), Committed::new(end.0, None, String::new()))
+                });
+                let rewound: Commits = ends.lean_collect();
+                lane.commit(group.coordinator, kind, &group.id, &rewound).await
+            }
+        }
+    };
+    let idle = Vec::from_iter(here.iter().copied().filter(|group| !group.has_members()));
+    change_each(round, lane, &idle, change).await;
+}
+
+/// Calls `change` for each selected group, with its commits for the mirrors that copy.
+async fn change_each(
+    round: &Round<'_>,
+    lane: &Lane,
+    groups: &[&ListedGroup],
+    change: impl AsyncFn(&ListedGroup, GroupType, Commits) -> Result<(), AskError>,
+) {
+    if !round.has_copying_topics() {
+        return;
+    }
+    let selected = groups
+        .iter()
+        .copied()
+        .filter(|group| round.selection.has_group(&group.id));
+    for batch in batches(selected) {
         for listed in batch.groups.chunks(GROUPS_PER_READ) {
             let ids: Vec<&str> = listed.iter().map(|group| group.id.as_str()).collect();
             let mut answers = match lane
@@ -44,7 +88,7 @@ pub async fn sweep(
                     break;
                 }
             };
-            for group in listed {
+            for &group in listed {
                 let mut commits = match answers.remove(&group.id) {
                     Some(Ok(found)) => found.commits,
                     Some(Err(error)) if error.is_retriable() => {
@@ -59,27 +103,7 @@ pub async fn sweep(
                         .get(topic)
                         .is_some_and(|target| target.mark.phase.copies())
                 });
-                let swept = match group.has_members() {
-                    true => Box::pin(release(lane, group, commits)).await,
-                    false => {
-                        let gone = outdated(
-                            round,
-                            group,
-                            at_source.get(group.id.as_str()).copied(),
-                            &commits,
-                            follows,
-                        );
-                        match rewound_after_drill(round, &gone, &commits) {
-                            Some(rewound) if rewound.is_empty() => Ok(()),
-                            Some(rewound) => {
-                                lane.commit(group.coordinator, batch.kind, &group.id, &rewound)
-                                    .await
-                            }
-                            None => Box::pin(delete(round, source, lane, batch.kind, &group.id, gone)).await,
-                        }
-                    }
-                };
-                if let Err(error) = swept {
+                if let Err(error) = change(group, batch.kind, commits).await {
                     round.outcome().fail_here(Some(&group.id), &error);
                 }
             }
@@ -108,56 +132,23 @@ async fn release(lane: &Lane, group: &ListedGroup, mut commits: Commits) -> Resu
     }
 }
 
-/// The offsets that this round has not found on the source, unless the group has moved.
-fn outdated(
+fn idle_topics<'a>(
     round: &Round<'_>,
-    group: &ListedGroup,
-    at_source: Option<&SourceGroup>,
-    commits: &Commits,
-    follows: &dyn Fn(&str) -> bool,
-) -> TopicPartitions {
-    let mut gone = TopicPartitions::new();
-    let is_adopted = |topic: &str| round.notes.is_just_adopted(&round.targets[topic]);
-    // A group that has run here needs the copied offsets of its idle partitions.
-    let has_own_commit = commits
-        .iter()
-        .any(|((topic, _), commit)| commit.copied.is_none() && !is_adopted(topic));
-    let has_moved =
-        round.notes.names(&group.id) || (has_own_commit && !(group.is_share() && follows(&group.id)));
-    for (topic, index) in commits
-        .keys()
-        .filter(|(topic, _)| !has_moved || is_adopted(topic))
-    {
-        let there = at_source.and_then(|group| group.offsets.get(topic));
-        // The offsets of a share group can be deleted only for a whole topic.
-        if there.is_none_or(|there| !group.is_share() && !there.contains_key(&PartitionId(*index))) {
-            gone.entry(topic.clone()).or_default().push(*index);
+    at_source: Option<&'a SourceGroup>,
+    kind: GroupType,
+    commits: Commits,
+) -> Vec<IdleTopic<'a>> {
+    let topics = by_topic(kind, commits).into_iter().map(|(name, local)| {
+        let target = &round.targets[&name];
+        IdleTopic {
+            source: at_source.and_then(|group| group.offsets.get(&name)),
+            is_adopted: round.notes.is_just_adopted(target),
+            promotion_ends: promotion_ends(&round.image, &round.link.name, target.id),
+            name,
+            local,
         }
-    }
-    gone
-}
-
-/// A group that runs only on the standby keeps its offsets after a drill, up to the ends at the failover. `None`: it is no such group.
-fn rewound_after_drill(round: &Round<'_>, gone: &TopicPartitions, commits: &Commits) -> Option<Commits> {
-    let mut rewound = None;
-    for (topic, indexes) in gone {
-        let target = &round.targets[topic];
-        let ends = promotion_ends(&round.image, &round.link.name, target.id);
-        let Some(ends) = ends.filter(|_| round.notes.is_just_adopted(target)) else {
-            continue;
-        };
-        for key in indexes
-            .iter()
-            .map(|index| (topic.clone(), *index))
-            .filter(|key| commits[key].copied.is_none())
-        {
-            let end = ends.get(key.1 as usize).map_or(0, |end| end.0);
-            let beyond =
-                (commits[&key].offset > end).then(|| (key, Committed::new(end, None, String::new())));
-            rewound.get_or_insert_with(Commits::new).extend(beyond);
-        }
-    }
-    rewound
+    });
+    topics.collect()
 }
 
 async fn delete(

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use client::AskError;
-use mirror::{Omission, Problem, ProblemKind};
+use mirror::{LaggingPartition, Omission, Problem, ProblemKind};
 use types::ErrorCode;
 
 use crate::mirror::source::problem_of;
@@ -24,6 +24,8 @@ pub struct GroupsOutcome {
     pub moved: Vec<String>,
     /// Groups with members in both clusters, by id.
     pub in_both_clusters: Vec<String>,
+    /// A partition that keeps the failover offsets from advancing.
+    pub held_back_by: Option<LaggingPartition>,
     /// Why the round is not complete, with one example for each remedy. An election is not reported unless it lasts.
     pub problems: Vec<Problem>,
     /// Group configs and metadata strings that this cluster does not accept.

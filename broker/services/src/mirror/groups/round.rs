@@ -53,6 +53,10 @@ impl<'a> Round<'a> {
         })
     }
 
+    pub fn has_copying_topics(&self) -> bool {
+        self.targets.values().any(|target| target.mark.phase.copies())
+    }
+
     /// Concurrent steps share it, so none may hold it across an `await`.
     pub fn outcome(&self) -> RefMut<'_, GroupsOutcome> {
         self.outcome.borrow_mut()

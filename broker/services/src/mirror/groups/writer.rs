@@ -37,6 +37,8 @@ pub struct Writer<'a> {
     states: &'a RefCell<BTreeMap<String, GroupState>>,
     ends: &'a CopiedEnds,
     failed_brokers: RefCell<BTreeSet<i32>>,
+    /// The groups that have no offset to release or to delete.
+    finished: RefCell<BTreeSet<String>>,
 }
 
 impl<'a> Writer<'a> {
@@ -53,10 +55,17 @@ impl<'a> Writer<'a> {
             ends,
             // The members of their groups are unknown.
             failed_brokers: RefCell::new(listing.failures.keys().copied().lean_collect()),
+            finished: RefCell::default(),
         }
     }
 
-    pub async fn copy(&self, lanes: &Lanes, image: &ClusterImage, groups: &[SourceGroup]) {
+    /// Returns the groups whose offsets `local_groups` need not read again.
+    pub async fn copy(
+        &self,
+        lanes: &Lanes,
+        image: &ClusterImage,
+        groups: &[SourceGroup],
+    ) -> BTreeSet<String> {
         let mut by_coordinator: BTreeMap<(i32, bool), Vec<&SourceGroup>> = BTreeMap::new();
         for group in groups {
             match coordinator_of(image, &group.id) {
@@ -80,6 +89,7 @@ impl<'a> Writer<'a> {
             self.copy_batch(lane, broker, groups).await
         };
         lanes.for_each(batches, copy).await;
+        self.finished.take()
     }
 
     async fn copy_batch(&self, lane: &Lane, broker: i32, mut groups: &[&SourceGroup]) {
@@ -137,6 +147,9 @@ impl<'a> Writer<'a> {
         group: &SourceGroup,
         found: FoundCommits,
     ) -> Result<(), AskError> {
+        if self.needs_only_copy(group, &found.commits) {
+            self.finished.borrow_mut().insert(group.id.clone());
+        }
         let (round, mut writes) = (self.round, self.decide(group, found));
         if writes.is_empty() {
             return Ok(());
@@ -178,6 +191,24 @@ impl<'a> Writer<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Whether the source has an offset for each local one, and no member waits for one of them.
+    fn needs_only_copy(&self, group: &SourceGroup, local: &client::Commits) -> bool {
+        let Some(listed) = self.listing.groups.get(&group.id) else {
+            return true;
+        };
+        let mut of_link = local
+            .iter()
+            .filter(|((topic, _), _)| self.round.targets.contains_key(topic));
+        listed.is_share() == (group.kind == GroupType::Share)
+            && of_link.all(|((topic, index), commit)| match listed.has_members() {
+                true => !commit.is_ahead(),
+                false => group
+                    .offsets
+                    .get(topic)
+                    .is_some_and(|source| source.contains_key(&PartitionId(*index))),
+            })
     }
 
     fn decide(&self, group: &SourceGroup, found: FoundCommits) -> BTreeMap<Uuid, Commits> {

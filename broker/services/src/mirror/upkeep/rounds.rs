@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use client::Cluster;
+use mirror::topics::AdoptionBackoff;
 use mirror::{GroupsStatus, Problem, TopicProblem};
 use reactor::sync::Notify;
 use types::LeanCollect;
@@ -22,6 +23,7 @@ const SETTINGS_INTERVAL: Duration = Duration::from_secs(30);
 
 pub async fn copy_topics(host: &Host, upkeep: &Upkeep) {
     let (mut kept, mut last) = (None, TopicsOutcome::default());
+    let mut backoff = AdoptionBackoff::default();
     let mut configs_due_at = reactor::now();
     loop {
         let (view, began) = (upkeep.view(), reactor::now());
@@ -34,7 +36,7 @@ pub async fn copy_topics(host: &Host, upkeep: &Upkeep) {
             (false, true) => ConfigRefresh::None,
             (false, false) => ConfigRefresh::Named(view.promoting.clone()),
         };
-        let failure = match topics_round(host, &view, &mut kept, configs).await {
+        let failure = match topics_round(host, &view, &mut kept, configs, &mut backoff).await {
             Ok(mut outcome) => {
                 if are_configs_due && !outcome.has_lost_source {
                     configs_due_at = began + host.interval(SETTINGS_INTERVAL);
@@ -67,10 +69,13 @@ async fn topics_round(
     view: &View,
     kept: &mut Option<Cluster>,
     configs: ConfigRefresh,
+    backoff: &mut AdoptionBackoff,
 ) -> Result<TopicsOutcome, Problem> {
     let source = host.source(&view.link, kept.take()).await?;
     let topics = catalog::survey(&source, &view.link).await?;
-    let syncing = catalog::sync_topics(&host.main, &host.node, &source, &view.link, &topics, configs);
+    let syncing = catalog::sync_topics(
+        &host.main, &host.node, &source, &view.link, &topics, configs, backoff,
+    );
     let outcome = Box::pin(syncing).await;
     *kept = (!outcome.has_lost_source).then_some(source);
     Ok(outcome)
@@ -142,6 +147,7 @@ async fn groups_rounds(host: &Host, upkeep: &Upkeep, copier: &mut GroupCopier, l
                     age_seconds: None,
                     moved: outcome.moved,
                     in_both_clusters: outcome.in_both_clusters,
+                    held_back_by: outcome.held_back_by,
                 };
                 host.board.set_groups(&view.link, groups, complete_since);
                 (outcome.problems, Some(outcome.omissions))
@@ -161,8 +167,12 @@ async fn groups_round(
     local: &mut Option<Cluster>,
     kept: &mut Option<Cluster>,
 ) -> Result<GroupsOutcome, Problem> {
-    let source = host.source(&view.link, kept.take()).await?;
+    let source = host.source(&view.link, kept.take()).await;
     let local = host.local(local).await?;
+    if source.is_err() {
+        Box::pin(copier.round_without_source(&host.main, local, &view.link)).await;
+    }
+    let source = source?;
     let outcome = Box::pin(copier.round(&host.main, &source, local, &view.link)).await;
     *kept = (!outcome.has_lost_source).then_some(source);
     Ok(outcome)

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use client::{Cluster, refused};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::{BrokerId, ListOffsetsRequest, ListOffsetsResponse, TopicName};
 use mirror::{Problem, SourceEnds, SourceLogs};
 use reactor::join_all;
@@ -41,9 +42,19 @@ pub async fn read(source: &Cluster, names: &[&str], levels: &[Isolation]) -> Res
         .metadata(Some(names))
         .await
         .map_err(|error| problem_of(&error))?;
+    // Boxed, because the compiler limits the depth of types.
+    Ok(Box::pin(read_topics(source, &metadata.topics, levels)).await)
+}
+
+/// Like [`read`], for a caller that has the topics' metadata.
+pub async fn read_topics(
+    source: &Cluster,
+    topics: &[MetadataResponseTopic],
+    levels: &[Isolation],
+) -> Reading {
     let mut found = SourceEnds::new();
     let mut by_leader: BTreeMap<i32, Vec<Led<'_>>> = BTreeMap::new();
-    for topic in &metadata.topics {
+    for topic in topics {
         let Some(name) = &topic.name else { continue };
         let logs = match refused(format!("topic {}", &*name.0), topic.error_code, None) {
             Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => continue,
@@ -90,10 +101,10 @@ pub async fn read(source: &Cluster, names: &[&str], levels: &[Isolation]) -> Res
             }
         }
     }
-    Ok(Reading {
+    Reading {
         ends: found,
         has_lost_source,
-    })
+    }
 }
 
 /// `None`: a request has failed.

@@ -80,6 +80,10 @@ impl Upkeep {
         if !view.promoting.is_subset(&before.promoting) {
             self.topics_due.notify_one();
         }
+        // Share groups get their newest offsets only when no failover can follow.
+        if !before.promoting.is_subset(&view.promoting) {
+            self.groups_due.notify_one();
+        }
         // The link's topics decide which prefixed ACLs it copies.
         if view.topic_count > before.topic_count {
             self.access_due.notify_one();

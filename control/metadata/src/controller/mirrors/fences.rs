@@ -20,16 +20,13 @@ use crate::image::{ClusterImage, ConfigResource, TopicImage};
 
 /// The id of the link's fence on this topic.
 pub fn mirror_fence(image: &ClusterImage, link: &str, topic: &str) -> Option<Uuid> {
-    let mark = mirror_mark(image, topic).filter(|mark| is_fence(mark, link))?;
+    let mark = mirror_mark(image, topic).filter(|mark| mark.is_adoption_fence() && mark.link == link)?;
     Some(mark.source_topic_id)
 }
 
 pub fn fenced_topics<'a>(image: &'a ClusterImage, link: &'a str) -> impl Iterator<Item = &'a TopicImage> {
-    marked_topics(image).filter_map(move |(topic, mark)| is_fence(&mark, link).then_some(topic))
-}
-
-fn is_fence(mark: &MirrorTopic, link: &str) -> bool {
-    mark.link_id.is_nil() && mark.link == link
+    marked_topics(image)
+        .filter_map(move |(topic, mark)| (mark.is_adoption_fence() && mark.link == link).then_some(topic))
 }
 
 impl Draft<'_> {
