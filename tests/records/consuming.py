@@ -139,7 +139,9 @@ def transactions(t, tools):
             assert read("-o", "-7") == everything[-7:]
 
         with t.case("records that are not committed are marked, and are not written again"):
-            marked = read("--json")
+            marked = read("--json", "--isolation-level", "all")
+            if t.pace != "quick":
+                assert read("--json") == marked, "the wait for the open transaction must end"
             marks = {(found["value"].split("-")[0], found.get("transaction")) for found in map(json.loads, marked)}
             assert marks == {("committed", None), ("aborted", "aborted"), ("open", "undecided")}
             assert b"aborted transactions" in finished(tools.line("consume", "payments", "-e")).stderr
@@ -150,8 +152,17 @@ def transactions(t, tools):
             assert json.loads(tools.ringlog("produce", "replayed", "--json", "--include-uncommitted", input=marked[-1])) == {"records": 1}
         # More than one fetch lies between the open records and their marker.
         tools.ringlog("produce", "payments", input=(b"x" * 100_000 + b"\n") * 30)
-        tools.ringlog("transaction", "abort", "payments-one")
+        began = time.monotonic()
+        with subprocess.Popen(tools.line("consume", "payments", "--json", "--count", 414), stdout=subprocess.PIPE) as follower:
+            for _ in range(409):
+                follower.stdout.readline()
+            tools.ringlog("transaction", "abort", "payments-one")
+            followed = [json.loads(line)["transaction"] for line in follower.stdout]
         producer.kill()
+
+    with t.case("JSON in a pipe waits for the outcome of an open transaction"):
+        # On a stalled machine, the wait may have ended before the abort.
+        assert followed == ["aborted"] * 5 or time.monotonic() - began >= 5, followed
 
     with t.case("a record is marked by an abort that lies beyond its fetch"):
         wait_until(lambda: len(read("--isolation-level", "committed")) == 235, "the abort")

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use engine::batch::BatchError;
-use reactor::join_all;
+use reactor::{Instant, join_all};
 
 use super::batches::{FetchedBatch, for_each_batch};
 use super::fetch::{FetchConfig, FetchedBatches, Isolation, Position, Wanted, fetch};
@@ -15,6 +15,8 @@ use super::{AskError, Cluster, Fate, Topic, Tries};
 pub struct Reader {
     isolation: Isolation,
     config: FetchConfig,
+    /// See [`Reader::waiting_for_transactions`].
+    transaction_wait: Duration,
     topics: BTreeMap<String, Topic>,
     cursors: BTreeMap<(String, i32), Cursor>,
     /// Whether the next fetch should not wait at an idle leader, because another leader has more records.
@@ -35,6 +37,8 @@ struct Cursor {
     is_starved: bool,
     /// Below this offset the reader fetches with `read_committed`, to get the list of aborted transactions.
     committed_until: i64,
+    /// The last stable offset at which the reader met an open transaction, and the end of the wait for that transaction.
+    awaited: Option<(i64, Instant)>,
 }
 
 impl Cursor {
@@ -52,12 +56,19 @@ impl Reader {
         Reader {
             isolation,
             config,
+            transaction_wait: Duration::ZERO,
             topics: BTreeMap::new(),
             cursors: BTreeMap::new(),
             is_catching_up: true,
             trouble: None,
             tries: None,
         }
+    }
+
+    /// Lets a read that reports outcomes wait this long for each open transaction, before it shows the records as undecided.
+    pub fn waiting_for_transactions(mut self, wait: Duration) -> Reader {
+        self.transaction_wait = wait;
+        self
     }
 
     pub fn add(&mut self, topic: &Topic, partition: i32, offsets: Range<i64>) {
@@ -68,6 +79,7 @@ impl Reader {
             is_confirmed: false,
             is_starved: false,
             committed_until: 0,
+            awaited: None,
         };
         self.cursors.insert((name.clone(), partition), cursor);
     }
@@ -173,6 +185,7 @@ impl Reader {
     }
 
     /// Stops before a transaction that has ended, but whose marker lies beyond this fetch. The next fetch asks the leader for its outcome.
+    /// It also stops before an open transaction until the wait for it is over. The next fetch then waits at the leader for its end.
     fn take_with_fates(
         &mut self,
         mut fetched: FetchedBatches,
@@ -189,6 +202,11 @@ impl Reader {
             fetched.last_stable_offset,
         );
         let lacks_aborts = fetched.isolation == Isolation::ReadUncommitted;
+        let now = reactor::now();
+        let deadline = match self.cursors.get(&key).and_then(|cursor| cursor.awaited) {
+            Some((offset, deadline)) if offset == stable => deadline,
+            _ => now + self.transaction_wait,
+        };
         let mut has_stopped = false;
         self.take(fetched, |batch| {
             let fate = match fates.binary_search_by_key(&batch.batch.base_offset().0, |(base, _)| *base) {
@@ -196,21 +214,25 @@ impl Reader {
                 Err(_) if batch.batch.attributes().is_transactional() => Fate::Unknown,
                 Err(_) => Fate::Plain,
             };
-            has_stopped =
-                lacks_aborts && matches!(fate, Fate::Open | Fate::Unknown) && batch.wanted.start < stable;
+            has_stopped = lacks_aborts
+                && matches!(fate, Fate::Open | Fate::Unknown)
+                && (batch.wanted.start < stable || now < deadline);
             match has_stopped {
                 true => Ok(batch.wanted.start),
                 false => visit(batch, fate),
             }
         })?;
-        if let Some(cursor) = self
-            .cursors
-            .get_mut(&key)
-            .filter(|_| has_stopped || !lacks_aborts)
-        {
-            cursor.committed_until = stable;
+        match self.cursors.get_mut(&key) {
+            Some(cursor) if has_stopped && cursor.offsets.start >= stable => {
+                cursor.awaited = Some((stable, deadline));
+                cursor.committed_until = cursor.offsets.start + 1;
+            }
+            Some(cursor) if has_stopped || !lacks_aborts => {
+                cursor.committed_until = stable;
+                self.is_catching_up |= has_stopped;
+            }
+            _ => {}
         }
-        self.is_catching_up |= has_stopped;
         Ok(())
     }
 

@@ -5,9 +5,7 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
 
-use client::{
-    AskError, Cluster, FetchConfig, GroupType, Membership, MembershipConfig, Reader, Topic, TopicPartitions,
-};
+use client::{AskError, Cluster, GroupType, Membership, MembershipConfig, Reader, Topic, TopicPartitions};
 use futures_util::future::{Either, select};
 use reactor::Instant;
 
@@ -116,7 +114,7 @@ impl Member<'_> {
             .cluster
             .committed_offsets(self.group, GroupType::Classic)
             .await?;
-        let mut reader = Reader::new(self.command.isolation(), FetchConfig::default());
+        let mut reader = self.command.reader();
         for (name, partitions) in assigned {
             let topic = self.cluster.led_topic(name).await?;
             let of = |partition| committed.get(&(name.clone(), partition)).copied();

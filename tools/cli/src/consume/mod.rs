@@ -7,9 +7,11 @@ mod standalone;
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::io::IsTerminal;
+use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use client::{AskError, Cluster, Isolation, Reader, Topic};
+use client::{AskError, Cluster, FetchConfig, Isolation, Reader, Topic};
 use operations::Error;
 use operations::records::{
     Case, FieldFilter, Filter, Matcher, OffsetTarget, Ranges, TextSearch, parse_offset_target,
@@ -63,9 +65,10 @@ pub struct Consume {
     #[arg(long, value_name = "PARTITION:FROM-UNTIL,...", conflicts_with_all = ["from", "until", "partitions", "group"])]
     ranges: Option<Ranges>,
     /// read_committed (or committed) leaves out aborted transactions, and stops before an open one. read_uncommitted (or all) prints
-    /// every record, and marks aborted ones in JSON and on a terminal.
-    #[arg(long, value_enum, value_name = "LEVEL", default_value = "read_uncommitted")]
-    isolation_level: IsolationArg,
+    /// every record, and marks aborted ones in JSON and on a terminal. The default is read_uncommitted, except that JSON in a pipe or
+    /// file waits up to five seconds for the outcome of an open transaction.
+    #[arg(long, value_enum, value_name = "LEVEL")]
+    isolation_level: Option<IsolationArg>,
     /// Join this consumer group: share its partitions, and commit the offsets of printed records.
     #[arg(long, short, value_name = "GROUP")]
     group: Option<String>,
@@ -102,6 +105,9 @@ const HELP_OF_FILTER: &str = "Only records whose fields meet these conditions, l
 const HELP_OF_FORMAT: &str = "Print each record like this, as kcat does: %t topic, %p partition, %o offset, %k key, %v or %s value, \
     %h headers, %T or %d timestamp, %K and %V (or %S) the lengths of key and value (-1 for null), %R that of the value in four bytes, \
     %% a percent sign. %k{hex}, %v{base64} and %T{iso} change the notation. Takes the escapes of -K; end it with \\n";
+
+/// Kafka Streams commits a transaction every 100 ms. A much longer wait for a hanging one would look like a stuck command.
+const TRANSACTION_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum IsolationArg {
@@ -155,8 +161,17 @@ impl Consume {
 
     fn isolation(&self) -> Isolation {
         match self.isolation_level {
-            IsolationArg::Uncommitted => Isolation::ReadUncommitted,
-            IsolationArg::Committed => Isolation::ReadCommitted,
+            None | Some(IsolationArg::Uncommitted) => Isolation::ReadUncommitted,
+            Some(IsolationArg::Committed) => Isolation::ReadCommitted,
+        }
+    }
+
+    /// `produce --json` stops at an undecided record. Without a wait, nearly every new record of a transactional producer would be one.
+    fn reader(&self) -> Reader {
+        let reader = Reader::new(self.isolation(), FetchConfig::default());
+        match self.target.json && self.isolation_level.is_none() && !std::io::stdout().is_terminal() {
+            true => reader.waiting_for_transactions(TRANSACTION_WAIT),
+            false => reader,
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::pin::pin;
 
-use client::{AskError, Cluster, FetchConfig, Reader, Topic, list_offsets};
+use client::{AskError, Cluster, Topic, list_offsets};
 use futures_util::future::{Either, select};
 
 use super::Consume;
@@ -16,7 +16,7 @@ pub async fn consume(
     topics: &[Topic],
     mut printer: Printer<'_>,
 ) -> Result<(), CliError> {
-    let mut reader = Reader::new(command.isolation(), FetchConfig::default());
+    let mut reader = command.reader();
     for topic in topics {
         if let Some(ranges) = &command.ranges {
             let partitions: Vec<i32> = ranges.0.keys().copied().collect();

@@ -254,7 +254,8 @@ impl Produce {
                     // Skipping it would lose a record that commits later, and writing it would commit one that aborts.
                     Some(_) => {
                         let why = format!(
-                            "line {line_number} belongs to a transaction that may be aborted: consume with --isolation-level read_committed"
+                            "line {line_number} belongs to a transaction that may be aborted: consume with --isolation-level \
+                             read_committed, or write it anyway with --include-uncommitted"
                         );
                         sender.stop(line_number, CliError::Usage(why));
                         return Ok(());
