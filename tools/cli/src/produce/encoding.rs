@@ -48,14 +48,8 @@ pub struct Encoding {
 }
 
 /// The fields of `consume --json` that do not belong to the key or the value.
-const OTHER_FIELDS: [&str; 6] = [
-    "topic",
-    "partition",
-    "offset",
-    "timestamp",
-    "headers",
-    "transaction",
-];
+/// `transaction` is left out: a payment may have just that field and a `value`.
+const OTHER_FIELDS: [&str; 5] = ["topic", "partition", "offset", "timestamp", "headers"];
 /// The endings of the fields that `consume --json --decode` adds to `key` and `value`.
 const ADDED_ENDINGS: [&str; 3] = ["_schema_id", "_schema_guid", "_error"];
 
@@ -199,5 +193,6 @@ mod tests {
         assert!(Encoding::is_record(br#"{"value":{"a":1},"value_schema_id":1}"#));
         assert!(Encoding::is_record(br#"{"key":"k","value":{},"misspelled":1}"#));
         assert!(!Encoding::is_record(br#"{"sensor":"a","value":21.5}"#));
+        assert!(!Encoding::is_record(br#"{"transaction":"t1","value":5}"#));
     }
 }

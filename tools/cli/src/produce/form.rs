@@ -38,6 +38,10 @@ impl Form {
     /// The line has the fields of a record, but is invalid. As text, all records would lose their keys and headers.
     pub fn detect(first_line: &[u8]) -> Result<Form, String> {
         match JsonRecord::parse(first_line) {
+            // An application's own event may have the fields `transaction` and `value`.
+            Ok(record) if record.uncommitted.is_some() && !resembles_record(first_line) => {
+                Ok(Form::Text(None))
+            }
             Ok(_) => Ok(Form::Json),
             Err(why) if resembles_record(first_line) => Err(why),
             Err(_) => Ok(Form::Text(None)),
@@ -132,7 +136,12 @@ mod tests {
             detect(r#"{"key":"k","value":{}}"#),
             Err("`value` is not a string".to_owned())
         );
-        for text in ["plain", "7", r#"{"sensor":"a","value":21.5}"#] {
+        for text in [
+            "plain",
+            "7",
+            r#"{"sensor":"a","value":21.5}"#,
+            r#"{"transaction":"aborted","value":"5"}"#,
+        ] {
             assert_eq!(detect(text), Ok(Form::Text(None)), "{text}");
         }
     }
