@@ -5,8 +5,8 @@ use std::cmp::Ordering;
 use crate::bare_time::PLAUSIBLE_SECONDS;
 use crate::time;
 
-/// The length of a time with nanoseconds and a zone.
-const TEXT_BYTES_MAX: usize = 35;
+/// The length of a time with nanoseconds, an offset and the longest name of a zone.
+const TEXT_BYTES_MAX: usize = 70;
 
 /// Nanoseconds since the epoch.
 #[derive(Debug, Clone, Copy)]
@@ -31,9 +31,14 @@ impl Moment {
             .take(9);
         let billionths = digits.fold(0_i128, |sum, digit| sum * 10 + i128::from(digit - b'0'));
         if bytes.get(4) == Some(&b'-') {
+            // Java's ZonedDateTime adds the zone's name to the offset, as in `+01:00[Europe/Oslo]`.
+            let text = text.split_once('[').map_or(text, |(time, _)| time);
             return Some(Moment::Written(
                 i128::from(time::parse(text)?) * 1_000_000 + billionths % 1_000_000,
             ));
+        }
+        if !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
+            return None;
         }
         let number: i64 = whole.parse().ok()?;
         let mut units = [1_i64, 1000, 1_000_000, 1_000_000_000].into_iter();

@@ -80,6 +80,7 @@ fn times_are_compared_as_times() {
         at<2026-01-31T12:00:00.500001Z";
     for at in [
         r#""2026-01-31T12:00:00.5Z""#,
+        r#""2026-01-31T13:00:00.5+01:00[Europe/Oslo]""#,
         "1769860800500",
         "1769860800500000",
         "1769860800.5",
@@ -89,6 +90,7 @@ fn times_are_compared_as_times() {
         }
     }
     assert!(takes("created=1769860800000 created<1769860801", ORDER));
+    assert!(!takes("file=2026-01-31", r#"{"file":"1769817600.log"}"#));
     assert!(!takes("n=1769860800", r#"{"n":1769860800000}"#));
 }
 
