@@ -3,7 +3,7 @@
 import re
 import subprocess
 
-from suite import command
+from suite import ROOT, command
 
 UNIT, PROPERTIES, DATA = "/lib/systemd/system/ringlog.service", "/etc/ringlog/server.properties", "/var/lib/ringlog"
 # With an empty /run, no script reaches the services of this machine. The suite `runtimes` has a real systemd.
@@ -44,6 +44,15 @@ class Machine:
     def __exit__(self, *_):
         self.holder.kill()
         self.holder.wait()
+
+
+def unit_profile():
+    """The unit's filter of system calls, as a seccomp profile for a container."""
+    names = set(re.search("^SystemCallFilter=(.*)", (ROOT / "deploy/ringlog.service").read_text(), re.M)[1].split())
+    while groups := {name for name in names if name.startswith("@")}:
+        members = re.findall(r"^ +([@\w-]+)$", command(["systemd-analyze", "syscall-filter", *groups])[1], re.M)
+        names = (names - groups) | set(members)
+    return {"syscalls": [{"action": "SCMP_ACT_ALLOW", "names": sorted(names)}]}
 
 
 def run(t, package, home):

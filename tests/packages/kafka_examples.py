@@ -7,6 +7,7 @@ from broker import STOP_SECONDS
 from certificates import PASSWORD, Certificates
 from cluster import Metadata
 from containers import LONG_TIMEOUTS, PROFILE, Containers, info, read, round_trip
+from deb import unit_profile
 from suite import command
 from wire import Wire
 
@@ -105,7 +106,7 @@ def run(t, image):
 
     names = [f"kafka-{node}" for node in [1, 2, 3, 4]]
     with t.case("Kafka's example for three nodes is one cluster, which a fourth joins by its id"), Containers(image(), names) as [*nodes, late]:
-        nodes[0].seccomp = PROFILE  # with io_uring and the watchdog
+        nodes[0].seccomp, nodes[1].seccomp = PROFILE, unit_profile()  # both with io_uring and the watchdog
         for node, container in enumerate(nodes, 1):
             container.env = of_three(node) | LONG_TIMEOUTS
             container.start("--set", "default.replication.factor=3")
