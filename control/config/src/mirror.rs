@@ -1,4 +1,4 @@
-//! What the metadata stores about mirrors: links, the marks of topics, and the reasons why a partition has stopped.
+//! The state of mirrors in the metadata: links, the marks of topics, and the reasons why a partition has stopped.
 //!
 //! Each is the JSON value of a config, so these are data formats: a later release must read them.
 

@@ -1,4 +1,4 @@
-//! What the commands ask a broker about mirrors, and its responses. The JSON of `ringlog mirror status` has these keys.
+//! The requests about mirrors, and a broker's responses. The JSON of `ringlog mirror status` has these keys.
 
 use config::{MirrorLink, MirrorPhase, MirrorTopic};
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,7 @@ use crate::{CheckReport, Problem, Rehearsal};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MirrorRequest {
-    /// What a link with these settings would copy. Changes nothing.
+    /// Lists everything that a link with these settings would copy. Changes nothing.
     Check(Box<MirrorLink>),
     /// Connects to the source, stores the link, and creates the mirrors of the topics that the source has now. The response is its status.
     Create(Box<MirrorLink>),
@@ -28,7 +28,7 @@ pub enum MirrorRequest {
         topics: Vec<String>,
         truncates: bool,
     },
-    /// What a promotion would wait for or leave behind. Changes nothing.
+    /// Lists everything that a promotion would wait for or leave behind. Changes nothing.
     Rehearse {
         link: String,
         topics: Vec<String>,
@@ -68,7 +68,8 @@ pub enum MirrorRequest {
         detail: Detail,
     },
     /// Between brokers: what the controller's broker knows. With `refreshes`, it also begins all rounds at once.
-    Upkeep {
+    #[serde(rename = "upkeep")]
+    LinkTask {
         link: String,
         refreshes: bool,
     },
@@ -82,7 +83,8 @@ pub enum MirrorResponse {
     Rehearsal(Box<Rehearsal>),
     Status(Vec<LinkStatus>),
     Progress(Vec<PartitionProgress>),
-    Upkeep(Box<UpkeepStatus>),
+    #[serde(rename = "upkeep")]
+    LinkTask(Box<LinkTaskStatus>),
     Promoted(Vec<PromotedTopic>),
 }
 
@@ -147,7 +149,7 @@ pub struct LinkStatus {
     pub lag_seconds: f64,
     /// The lag of some partitions is not known.
     pub is_partial: bool,
-    /// Of the link as a whole, and of topics that could not become mirrors.
+    /// The problems of the link as a whole, and of topics that could not become mirrors.
     pub problems: Vec<TopicProblem>,
     pub topics: Vec<TopicStatus>,
     pub groups: GroupsStatus,
@@ -228,9 +230,9 @@ pub struct PartitionProgress {
     pub open_transactions: Vec<ProducerId>,
 }
 
-/// What only the controller's broker knows about a link.
+/// The part of a link's status that only the controller's broker knows.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct UpkeepStatus {
+pub struct LinkTaskStatus {
     pub problems: Vec<TopicProblem>,
     /// By topic.
     pub waits_for: Vec<(String, String)>,
@@ -281,7 +283,7 @@ pub struct StrayWrite {
     pub source_end: Offset,
 }
 
-/// What a failover has changed.
+/// The changes that a failover has made.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailoverReport {
     pub aborted: Vec<(PartitionId, ProducerId)>,

@@ -3,10 +3,10 @@
 //! Each topic of a group either *follows* the source or has *moved*. A topic that follows gets the source's commits, also lower ones.
 //! Nothing is written while the group has members here, or while one of its commits is pending.
 //!
-//! The first look at a topic has no memory, for example after a change of controller. But each commit stores whether it was copied. The
+//! The first snapshot of a topic has no memory, for example after a change of controller. But each commit stores whether it was copied. The
 //! first matching row decides:
 //!
-//! | first look | state | reason |
+//! | first snapshot | state | reason |
 //! |---|---|---|
 //! | the topic was just adopted, on the way back | follows | the local offsets are from before the failover |
 //! | the link's notes say that the group has moved | moved | |
@@ -14,7 +14,7 @@
 //! | a local commit was not copied, and differs from the source's | moved | a consumer or an operator has written it |
 //! | otherwise | follows | only copies are overwritten |
 //!
-//! Later looks compare both sides with the previous look:
+//! Later snapshots compare both sides with the previous snapshot:
 //!
 //! | state | event | next state |
 //! |---|---|---|
@@ -36,10 +36,10 @@ use uuid::Uuid;
 pub use outdated::{IdleGroup, IdleTopic, OffsetCleanup};
 pub use stored::CommitContext;
 
-/// What the copy remembers about one group. It takes a few words for each partition.
+/// The state of one group between two rounds. It takes a few words for each partition.
 #[derive(Debug)]
 pub struct GroupState {
-    /// The notes say that the group has moved, and there has been no look yet.
+    /// The notes say that the group has moved, and there has been no snapshot yet.
     is_noted: bool,
     topics: BTreeMap<Uuid, TopicState>,
 }
@@ -53,7 +53,7 @@ pub struct Commit {
     pub copied: Option<Copied>,
 }
 
-/// What a copied commit stores beside its offset.
+/// The fields that a copied commit stores beside its offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Copied {
     /// A failover moves the group back to this offset, see [`crate::safe_offsets`].
@@ -74,9 +74,9 @@ impl Copied {
 
 pub type Commits = BTreeMap<PartitionId, Commit>;
 
-/// One look at a group in both clusters.
+/// One snapshot of a group in both clusters.
 #[derive(Clone, Debug)]
-pub struct Look {
+pub struct GroupSnapshot {
     pub now: Timestamp,
     /// This cluster expires offsets after this time. `None`: never, as for share groups.
     pub retention_ms: Option<i64>,
@@ -133,28 +133,28 @@ impl GroupState {
     }
 
     /// Returns the commits to write, by topic. Until [`GroupState::confirm`], each of them may or may not have been stored.
-    pub fn decide(&mut self, look: &Look) -> BTreeMap<Uuid, Commits> {
-        let may_write = !look.has_members && !look.has_pending_commit;
+    pub fn decide(&mut self, snapshot: &GroupSnapshot) -> BTreeMap<Uuid, Commits> {
+        let may_write = !snapshot.has_members && !snapshot.has_pending_commit;
         let (was_moved, mut has_returned) = (self.is_moved(), false);
-        for (id, offsets) in &look.topics {
+        for (id, offsets) in &snapshot.topics {
             // A moved group may later get a new mirror. It has no progress there.
             let is_noted = self.is_noted || (was_moved && !offsets.local.is_empty());
-            let first_look = || TopicState::new(offsets, is_noted);
-            let topic = self.topics.entry(*id).or_insert_with(first_look);
+            let first_state = || TopicState::new(offsets, is_noted);
+            let topic = self.topics.entry(*id).or_insert_with(first_state);
             // After a drill, a known topic is adopted.
             if !std::mem::replace(&mut topic.is_adopted, offsets.is_adopted) && offsets.is_adopted {
                 *topic = TopicState::new(offsets, false);
             }
-            topic.compare(offsets, look.has_members);
+            topic.compare(offsets, snapshot.has_members);
             if may_write && topic.owner == Owner::Local && topic.is_source_newer && !offsets.is_local_ahead()
             {
                 topic.owner = Owner::Source;
                 has_returned = true;
             }
         }
-        self.is_noted &= look.topics.is_empty();
+        self.is_noted &= snapshot.topics.is_empty();
         let mut writes = BTreeMap::new();
-        for (id, offsets) in look.topics.iter().filter(|_| may_write) {
+        for (id, offsets) in snapshot.topics.iter().filter(|_| may_write) {
             let Some(topic) = self.topics.get_mut(id) else {
                 continue;
             };
@@ -162,7 +162,7 @@ impl GroupState {
                 continue;
             }
             topic.owner = Owner::Source;
-            let commits = topic.due(offsets, look);
+            let commits = topic.due(offsets, snapshot);
             if !commits.is_empty() {
                 writes.insert(*id, commits);
             }
@@ -211,7 +211,7 @@ impl TopicOffsets {
 #[derive(Debug)]
 struct TopicState {
     owner: Owner,
-    /// As at the previous look.
+    /// As at the previous snapshot.
     is_adopted: bool,
     /// The source has advanced since the last local change.
     is_source_newer: bool,
@@ -272,7 +272,7 @@ impl TopicState {
         }
     }
 
-    /// Notes what has changed since the previous look. If both sides have, the local change counts as the later one.
+    /// Notes what has changed since the previous snapshot. If both sides have, the local change counts as the later one.
     fn compare(&mut self, offsets: &TopicOffsets, has_members: bool) {
         for (id, commit) in &offsets.source {
             let previous = self
@@ -304,10 +304,11 @@ impl TopicState {
         self.is_source_newer &= !has_changed && !offsets.are_level();
     }
 
-    fn due(&mut self, offsets: &TopicOffsets, look: &Look) -> Commits {
-        self.is_refreshing = look.retention_ms.is_some_and(|retention_ms| {
-            let is_old =
-                |then: Timestamp| look.now.0.saturating_sub(then.0) >= retention_ms / REFRESHES_PER_RETENTION;
+    fn due(&mut self, offsets: &TopicOffsets, snapshot: &GroupSnapshot) -> Commits {
+        self.is_refreshing = snapshot.retention_ms.is_some_and(|retention_ms| {
+            let is_old = |then: Timestamp| {
+                snapshot.now.0.saturating_sub(then.0) >= retention_ms / REFRESHES_PER_RETENTION
+            };
             self.refreshed_at.is_none_or(is_old)
         });
         let mut due = Commits::new();

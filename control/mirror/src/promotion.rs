@@ -2,7 +2,7 @@
 //!
 //! 1. Each topic is *level*: the source has no open transaction, its ends have stayed still, and all in-sync replicas here have them.
 //! 2. After all topics are level, the configs, the ACLs and the offsets of groups are copied a last time.
-//! 3. A look that began after those copies finds all topics level, at the same ends. Any look that does not returns to step 1.
+//! 3. A snapshot that began after those copies finds all topics level, at the same ends. Any snapshot that does not returns to step 1.
 //!
 //! The topics of one request become writable together, because a transaction can span them. The controller gives them one
 //! `generation`, and each generation has its own [`Promotion`]. So a blocked topic delays only its own request, and a later request for
@@ -25,21 +25,21 @@ pub const STILL: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Default)]
 pub struct Promotion {
-    /// By topic: the source's ends, and the end of the first look that has found them.
+    /// By topic: the source's ends, and the end of the first snapshot that has found them.
     still: BTreeMap<Uuid, (Vec<Offset>, Instant)>,
-    /// The end of the look since which all topics are level.
+    /// The end of the snapshot since which all topics are level.
     level_since: Option<Instant>,
 }
 
 /// One observation. The caller asks the source last.
-pub struct Look<'a> {
+pub struct PromotionSnapshot<'a> {
     pub began: Instant,
     pub ended: Instant,
     pub mirrors: &'a [ObservedMirror],
     pub source: Result<&'a SourceEnds, &'a Problem>,
     /// The link is closed, and has no other mirror that copies.
     pub ends_link: bool,
-    /// As they were when the look began.
+    /// As they were when the snapshot began.
     pub rounds: &'a Rounds,
 }
 
@@ -60,21 +60,21 @@ pub struct Rounds {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     Wait {
-        /// A sentence for each topic of the look.
+        /// A sentence for each topic of the snapshot.
         reasons: Vec<String>,
         /// The last copies can begin now.
         starts_rounds: bool,
     },
-    /// For each topic of the look and each partition: the leader epoch in which the end was observed, and that end.
+    /// For each topic of the snapshot and each partition: the leader epoch in which the end was observed, and that end.
     Complete(Vec<Vec<(LeaderEpoch, Offset)>>),
 }
 
 impl Promotion {
-    pub fn handle_look(&mut self, look: &Look<'_>) -> Step {
-        let judged: Vec<_> = look
+    pub fn handle_snapshot(&mut self, snapshot: &PromotionSnapshot<'_>) -> Step {
+        let judged: Vec<_> = snapshot
             .mirrors
             .iter()
-            .map(|mirror| self.level_ends(look, mirror))
+            .map(|mirror| self.level_ends(snapshot, mirror))
             .collect();
         let behind_count = judged.iter().filter(|ends| ends.is_err()).count();
         if behind_count > 0 {
@@ -92,15 +92,15 @@ impl Promotion {
             };
         }
         let starts_rounds = self.level_since.is_none();
-        let since = *self.level_since.get_or_insert(look.ended);
-        match missing_copies(look, since) {
+        let since = *self.level_since.get_or_insert(snapshot.ended);
+        match missing_copies(snapshot, since) {
             Some(reasons) => Step::Wait {
                 reasons,
                 starts_rounds,
             },
             // Its producers would create such a topic here, and use the source's offsets again.
-            None if look.ends_link && look.rounds.leaves_topics_behind => Step::Wait {
-                reasons: vec![LEFT_BEHIND.to_owned(); look.mirrors.len()],
+            None if snapshot.ends_link && snapshot.rounds.leaves_topics_behind => Step::Wait {
+                reasons: vec![LEFT_BEHIND.to_owned(); snapshot.mirrors.len()],
                 starts_rounds,
             },
             None => Step::Complete(judged.into_iter().flatten().collect()),
@@ -110,17 +110,17 @@ impl Promotion {
     /// The ends of a topic that is level, or what it lacks.
     fn level_ends(
         &mut self,
-        look: &Look<'_>,
+        snapshot: &PromotionSnapshot<'_>,
         mirror: &ObservedMirror,
     ) -> Result<Vec<(LeaderEpoch, Offset)>, String> {
         let earlier = self.still.remove(&mirror.id);
-        let logs = source_logs(look.source.map_err(ToString::to_string)?, mirror)?;
+        let logs = source_logs(snapshot.source.map_err(ToString::to_string)?, mirror)?;
         let (_, since) = self.still.entry(mirror.id).or_insert(match earlier {
             Some(earlier) if earlier.0 == logs.ends => earlier,
-            _ => (logs.ends.clone(), look.ended),
+            _ => (logs.ends.clone(), snapshot.ended),
         });
-        let is_still = look.began.saturating_since(*since) >= STILL;
-        // What needs the operator comes first: waiting does not end it.
+        let is_still = snapshot.began.saturating_since(*since) >= STILL;
+        // A problem that needs the operator comes first: waiting does not end it.
         if let Some(reason) = copy_problem(mirror) {
             return Err(reason);
         }
@@ -239,15 +239,16 @@ pub(crate) fn level_end(
 }
 
 /// `None`: all copies began at `since` or later.
-fn missing_copies(look: &Look<'_>, since: Instant) -> Option<Vec<String>> {
+fn missing_copies(snapshot: &PromotionSnapshot<'_>, since: Instant) -> Option<Vec<String>> {
     let is_fresh = |began: Option<Instant>| began.is_some_and(|began| began >= since);
-    let lacks_configs = |mirror: &ObservedMirror| !is_fresh(look.rounds.configs.get(&mirror.name).copied());
-    let lacks_offsets = |mirror: &ObservedMirror| look.rounds.lacking_offsets.contains(&mirror.name);
-    let common = if !is_fresh(look.rounds.groups) || look.mirrors.iter().any(lacks_offsets) {
+    let lacks_configs =
+        |mirror: &ObservedMirror| !is_fresh(snapshot.rounds.configs.get(&mirror.name).copied());
+    let lacks_offsets = |mirror: &ObservedMirror| snapshot.rounds.lacking_offsets.contains(&mirror.name);
+    let common = if !is_fresh(snapshot.rounds.groups) || snapshot.mirrors.iter().any(lacks_offsets) {
         "the offsets of groups"
-    } else if !is_fresh(look.rounds.access) {
+    } else if !is_fresh(snapshot.rounds.access) {
         "the ACLs and quotas"
-    } else if look.mirrors.iter().any(lacks_configs) {
+    } else if snapshot.mirrors.iter().any(lacks_configs) {
         "the configs of the other topics of the same promotion"
     } else {
         return None;
@@ -260,7 +261,7 @@ fn missing_copies(look: &Look<'_>, since: Instant) -> Option<Vec<String>> {
         };
         format!("All records are here. The last copy of {what} is not complete.")
     };
-    Some(look.mirrors.iter().map(reason).collect())
+    Some(snapshot.mirrors.iter().map(reason).collect())
 }
 
 const LEFT_BEHIND: &str =
@@ -286,7 +287,7 @@ mod tests {
     use super::*;
     use crate::observed::fixtures::*;
 
-    /// A promotion whose looks take 100 ms.
+    /// A promotion whose snapshots take 100 ms.
     struct Run {
         promotion: Promotion,
         now: Instant,
@@ -315,10 +316,10 @@ mod tests {
             self.source.get_mut("a").unwrap().as_mut().unwrap()
         }
 
-        fn look(&mut self) -> Step {
+        fn snapshot(&mut self) -> Step {
             let began = self.now;
             self.now += Duration::from_millis(100);
-            self.promotion.handle_look(&Look {
+            self.promotion.handle_snapshot(&PromotionSnapshot {
                 began,
                 ended: self.now,
                 mirrors: &self.mirrors,
@@ -340,10 +341,10 @@ mod tests {
         /// The last step of ten seconds in which all rounds succeed.
         fn finish(&mut self) -> Step {
             for _ in 0..100 {
-                self.look();
+                self.snapshot();
                 self.copy();
             }
-            self.look()
+            self.snapshot()
         }
     }
 
@@ -357,19 +358,19 @@ mod tests {
     #[test]
     fn the_last_copies_begin_after_the_source_is_still() {
         let mut run = Run::of(&["a"]);
-        assert_waits(&run.look(), 0, "Stop all producers");
+        assert_waits(&run.snapshot(), 0, "Stop all producers");
         run.now += STILL;
         run.copy();
         let early = run.rounds.clone();
         assert!(matches!(
-            run.look(),
+            run.snapshot(),
             Step::Wait {
                 starts_rounds: true,
                 ..
             }
         ));
         assert!(matches!(
-            run.look(),
+            run.snapshot(),
             Step::Wait {
                 starts_rounds: false,
                 ..
@@ -377,16 +378,16 @@ mod tests {
         ));
         run.copy();
         run.rounds.groups = early.groups;
-        assert_waits(&run.look(), 0, "offsets of groups");
+        assert_waits(&run.snapshot(), 0, "offsets of groups");
         run.copy();
         run.rounds.access = early.access;
-        assert_waits(&run.look(), 0, "ACLs");
+        assert_waits(&run.snapshot(), 0, "ACLs");
         run.copy();
         run.rounds.configs = early.configs;
-        assert_waits(&run.look(), 0, "topic's configs");
+        assert_waits(&run.snapshot(), 0, "topic's configs");
         run.copy();
         let ends = vec![(EPOCH, Offset(10)), (EPOCH, Offset(20))];
-        assert_eq!(run.look(), Step::Complete(vec![ends]));
+        assert_eq!(run.snapshot(), Step::Complete(vec![ends]));
     }
 
     /// Breaks in production: the promotion of the whole link succeeds, and a topic's producers start again at offset 0.
@@ -396,29 +397,29 @@ mod tests {
         run.rounds.leaves_topics_behind = true;
         assert_waits(&run.finish(), 0, "have no mirror");
         run.ends_link = false;
-        assert!(matches!(run.look(), Step::Complete(_)));
+        assert!(matches!(run.snapshot(), Step::Complete(_)));
     }
 
     /// Breaks in production: a producer writes during the last copies, and its next burst is lost.
     #[test]
     fn a_write_during_the_last_copies_starts_over() {
         let mut run = Run::of(&["a"]);
-        run.look();
+        run.snapshot();
         run.now += STILL;
-        run.look();
+        run.snapshot();
         run.copy();
         *run.logs() = logs(&[11, 20]);
         run.mirrors[0] = mirror("a", MirrorPhase::Promoting, &[11, 20]);
-        assert_waits(&run.look(), 0, "Stop all producers");
+        assert_waits(&run.snapshot(), 0, "Stop all producers");
         run.now += STILL;
-        assert_waits(&run.look(), 0, "last copy");
+        assert_waits(&run.snapshot(), 0, "last copy");
     }
 
     /// Breaks in production: a topic becomes writable although something of the source is missing, or the status hides what.
     #[test]
-    fn each_obstacle_blocks_and_is_named() {
-        type Obstacle = fn(&mut Run);
-        let cases: [(Obstacle, &str); 12] = [
+    fn each_blocker_is_named() {
+        type Blocker = fn(&mut Run);
+        let cases: [(Blocker, &str); 12] = [
             (|run| *run.logs() = logs(&[10, 25]), "offset 20 here, and at 25"),
             (|run| *run.logs() = logs(&[10, 15]), "offset 20 here, and at 15"),
             (|run| *run.logs() = logs(&[10, 20, 0]), "3 partitions"),
@@ -450,9 +451,9 @@ mod tests {
                 "Gap. Repair it.",
             ),
         ];
-        for (obstacle, part) in cases {
+        for (blocker, part) in cases {
             let mut run = Run::of(&["a"]);
-            obstacle(&mut run);
+            blocker(&mut run);
             assert_waits(&run.finish(), 0, part);
         }
     }

@@ -32,13 +32,13 @@ pub struct RollbackProgress {
     /// The offsets of the old cluster from the first to the last record that other producers have written before an appended one.
     strays: Option<Range<i64>>,
     /// In order. The first and the last one are never forgotten.
-    runs: Vec<Run>,
+    runs: Vec<OffsetRun>,
 }
 
 /// Records with consecutive offsets in both clusters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "[i64; 4]", into = "[i64; 4]")]
-struct Run {
+struct OffsetRun {
     here: i64,
     there: i64,
     count: i64,
@@ -103,7 +103,7 @@ impl RollbackProgress {
         while let Some(front) = here.front_mut().filter(|_| !there.is_empty()) {
             let count = (front.end - front.start).min(there.end - there.start);
             self.push(
-                Run {
+                OffsetRun {
                     here: front.start,
                     there: there.start,
                     count,
@@ -146,7 +146,7 @@ impl RollbackProgress {
         })
     }
 
-    fn push(&mut self, run: Run, committed: &BTreeSet<i64>) {
+    fn push(&mut self, run: OffsetRun, committed: &BTreeSet<i64>) {
         let old_end = self.old_end();
         if let Some(last) = self.runs.last_mut() {
             if (last.here.saturating_add(last.count), old_end) == (run.here, run.there) {
@@ -156,7 +156,7 @@ impl RollbackProgress {
             last.until = run.here;
         }
         if self.runs.len() >= RUNS_MAX {
-            let is_unused = |run: &Run| {
+            let is_unused = |run: &OffsetRun| {
                 committed
                     .range(run.here.saturating_add(1)..)
                     .next()
@@ -169,9 +169,9 @@ impl RollbackProgress {
     }
 }
 
-impl From<[i64; 4]> for Run {
-    fn from([here, there, count, until]: [i64; 4]) -> Run {
-        Run {
+impl From<[i64; 4]> for OffsetRun {
+    fn from([here, there, count, until]: [i64; 4]) -> OffsetRun {
+        OffsetRun {
             here,
             there,
             count,
@@ -180,8 +180,8 @@ impl From<[i64; 4]> for Run {
     }
 }
 
-impl From<Run> for [i64; 4] {
-    fn from(run: Run) -> [i64; 4] {
+impl From<OffsetRun> for [i64; 4] {
+    fn from(run: OffsetRun) -> [i64; 4] {
         [run.here, run.there, run.count, run.until]
     }
 }

@@ -9,19 +9,19 @@ use types::Offset;
 use uuid::Uuid;
 
 use crate::{
-    FailoverReport, LinkStatus, ObservedMirror, ObservedPartition, PartitionProgress, Problem, ProblemKind,
-    State, StrayWrite, TopicStatus, UpkeepStatus,
+    FailoverReport, LinkStatus, LinkTaskStatus, ObservedMirror, ObservedPartition, PartitionProgress,
+    Problem, ProblemKind, State, StrayWrite, TopicStatus,
 };
 
 pub struct LinkFacts {
     pub link: MirrorLink,
-    /// Of all topics of the link.
+    /// The phases of all topics of the link.
     pub phases: Vec<MirrorPhase>,
     /// The topics that the status lists.
     pub mirrors: Vec<ObservedMirror>,
     /// By topic. A failover that has changed nothing has none.
     pub failovers: BTreeMap<Uuid, FailoverReport>,
-    pub upkeep: UpkeepStatus,
+    pub link_task: LinkTaskStatus,
 }
 
 /// Which partitions a status lists.
@@ -43,26 +43,26 @@ pub fn merge(facts: LinkFacts, listed: Partitions) -> LinkStatus {
         phases,
         mirrors,
         mut failovers,
-        upkeep,
+        link_task,
     } = facts;
-    let mut known: BTreeMap<&str, Known> = BTreeMap::new();
+    let mut known: BTreeMap<&str, TopicReport> = BTreeMap::new();
     for mirror in &mirrors {
         let known = known.entry(&mirror.name).or_default();
         known.failover = failovers.remove(&mirror.id);
     }
     let mut problems = Vec::new();
-    for found in BTreeSet::from_iter(upkeep.problems) {
+    for found in BTreeSet::from_iter(link_task.problems) {
         match found.topic.as_deref().and_then(|topic| known.get_mut(topic)) {
             Some(known) => known.problems.push(found.problem),
             None => problems.push(found),
         }
     }
-    for (topic, sentence) in upkeep.waits_for {
+    for (topic, sentence) in link_task.waits_for {
         if let Some(known) = known.get_mut(topic.as_str()) {
             known.waits_for = Some(sentence);
         }
     }
-    for (topic, stray) in upkeep.stray_writes {
+    for (topic, stray) in link_task.stray_writes {
         if let Some(known) = known.get_mut(topic.as_str()) {
             known.stray_writes.push(stray);
         }
@@ -95,8 +95,8 @@ pub fn merge(facts: LinkFacts, listed: Partitions) -> LinkStatus {
         link,
         problems,
         topics,
-        groups: upkeep.groups,
-        omissions: Vec::from_iter(BTreeSet::from_iter(upkeep.omissions)),
+        groups: link_task.groups,
+        omissions: Vec::from_iter(BTreeSet::from_iter(link_task.omissions)),
     }
 }
 
@@ -131,14 +131,19 @@ pub fn hide(status: &mut LinkStatus, shows_topic: impl Fn(&str) -> bool, shows_g
 
 /// The facts of one topic that do not come from its leaders.
 #[derive(Default)]
-struct Known {
+struct TopicReport {
     problems: Vec<Problem>,
     waits_for: Option<String>,
     stray_writes: Vec<StrayWrite>,
     failover: Option<FailoverReport>,
 }
 
-fn topic_status(link: &MirrorLink, mirror: &ObservedMirror, known: Known, listed: Partitions) -> TopicStatus {
+fn topic_status(
+    link: &MirrorLink,
+    mirror: &ObservedMirror,
+    known: TopicReport,
+    listed: Partitions,
+) -> TopicStatus {
     let phase = mirror.mark.phase;
     let mut status = TopicStatus {
         name: mirror.name.clone(),
@@ -185,8 +190,11 @@ fn topic_status(link: &MirrorLink, mirror: &ObservedMirror, known: Known, listed
     let of_partition = worst.as_ref().and_then(|worst| worst.problem.clone());
     let is_stopped = of_partition
         .as_ref()
-        .is_some_and(|problem| rank(problem) < Rank::Slows)
-        || known.problems.iter().any(|problem| rank(problem) == Rank::Lasts);
+        .is_some_and(|problem| rank(problem) < ProblemRank::Slows)
+        || known
+            .problems
+            .iter()
+            .any(|problem| rank(problem) == ProblemRank::Lasts);
     status.stopped_count = stopped_count;
     // Metadata leaves out a topic that the link may not describe, but a fetch names the missing ACL.
     let is_denied = of_partition
@@ -240,18 +248,18 @@ fn copying_state(link: &MirrorLink, is_stopped: bool) -> State {
 
 /// A topic shows one problem. An outage of the source must not hide one that needs the operator.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Rank {
+enum ProblemRank {
     Lasts,
     Passes,
     Slows,
 }
 
-fn rank(problem: &Problem) -> Rank {
+fn rank(problem: &Problem) -> ProblemRank {
     use ProblemKind::{Diverged, Gap, OldFormat, SourceDeleted, SourceReplaced, Stale, Throttled};
     match problem.kind {
-        Diverged | Gap | Stale | SourceDeleted | SourceReplaced | OldFormat => Rank::Lasts,
-        Throttled => Rank::Slows,
-        _ => Rank::Passes,
+        Diverged | Gap | Stale | SourceDeleted | SourceReplaced | OldFormat => ProblemRank::Lasts,
+        Throttled => ProblemRank::Slows,
+        _ => ProblemRank::Passes,
     }
 }
 
@@ -277,7 +285,7 @@ mod tests {
             phases: mirrors.iter().map(|mirror| mirror.mark.phase).collect(),
             mirrors,
             failovers: BTreeMap::new(),
-            upkeep: UpkeepStatus::default(),
+            link_task: LinkTaskStatus::default(),
         }
     }
 
@@ -335,7 +343,7 @@ mod tests {
         );
         let mut facts = facts(vec![topic]);
         let taken = of_topic("b", ProblemKind::NameTaken);
-        facts.upkeep.problems = vec![taken.clone(), of_topic("a", ProblemKind::Denied), taken.clone()];
+        facts.link_task.problems = vec![taken.clone(), of_topic("a", ProblemKind::Denied), taken.clone()];
         let status = merge(facts, Partitions::Worst);
         assert_eq!(
             (status.state, status.topics[0].state),
@@ -351,7 +359,7 @@ mod tests {
         let mut promoted = mirror("a", FAILED_OVER, &[10]);
         promoted.partitions[0].progress = None;
         let mut alone = facts(vec![promoted.clone()]);
-        alone.upkeep.waits_for = vec![("a".to_owned(), "A clamp.".to_owned())];
+        alone.link_task.waits_for = vec![("a".to_owned(), "A clamp.".to_owned())];
         let status = merge(alone, Partitions::All);
         assert_eq!((status.state, status.is_partial), (State::Promoted, false));
         assert_eq!(status.topics[0].waits_for, None);
@@ -374,7 +382,7 @@ mod tests {
             },
         };
         let mut facts = facts(Vec::new());
-        facts.upkeep.problems = vec![of_group("open"), of_group("secret")];
+        facts.link_task.problems = vec![of_group("open"), of_group("secret")];
         let mut status = merge(facts, Partitions::All);
         hide(&mut status, |_| true, |group| group == "open");
         assert_eq!(status.problems[0], of_group("open"));
@@ -402,14 +410,14 @@ mod tests {
         };
         let mut facts = facts(vec![shown.clone(), mirror("secret", MirrorPhase::Copying, &[10])]);
         facts.failovers.insert(shown.id, report);
-        facts.upkeep.problems = vec![of_topic("secret-2", ProblemKind::NameTaken)];
-        facts.upkeep.omissions = vec![crate::Omission::of_group("secret", "config x", "Unknown.")];
-        facts.upkeep.groups.held_back_by = Some(crate::LaggingPartition {
+        facts.link_task.problems = vec![of_topic("secret-2", ProblemKind::NameTaken)];
+        facts.link_task.omissions = vec![crate::Omission::of_group("secret", "config x", "Unknown.")];
+        facts.link_task.groups.held_back_by = Some(crate::LaggingPartition {
             topic: "secret".to_owned(),
             partition: types::PartitionId(0),
         });
-        facts.upkeep.groups.moved = vec!["secret".to_owned()];
-        facts.upkeep.groups.in_both_clusters = vec!["secret".to_owned()];
+        facts.link_task.groups.moved = vec!["secret".to_owned()];
+        facts.link_task.groups.in_both_clusters = vec!["secret".to_owned()];
         let mut status = merge(facts, Partitions::All);
         hide(&mut status, |topic| topic == "a", |_| false);
         assert_eq!(status.topics.len(), 1);

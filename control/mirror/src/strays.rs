@@ -6,7 +6,7 @@ use uuid::Uuid;
 
 use crate::{SourceLogs, StrayWrite};
 
-/// `promoted_ends`: by partition, [`Offset::NONE`] if it is not known. `earlier`: the result of the previous look, which stays true while
+/// `promoted_ends`: by partition, [`Offset::NONE`] if it is not known. `earlier`: the previous result, which stays true while
 /// a leader of the source does not answer.
 pub fn find(promoted_ends: &[Offset], logs: &SourceLogs, earlier: &[StrayWrite]) -> Vec<StrayWrite> {
     let partitions = (0..).map(PartitionId).zip(logs.ends.iter().enumerate());

@@ -1,4 +1,4 @@
-//! What happens to a mirror while it copies.
+//! The events that hit a mirror while it copies.
 
 use std::time::Duration;
 

@@ -201,7 +201,7 @@ async fn settings(cluster: &Cluster) -> Result<BTreeSet<String>, AskError> {
         .flat_map(|resource| resource.acls);
     let mut found: BTreeSet<String> = acls.map(|acl| format!("ACL of {}", &*acl.principal)).collect();
     for quota in cluster.quotas(&BTreeMap::new()).await? {
-        let id = mirror::access::QuotaId {
+        let id = mirror::access::SettingId {
             entity: quota.entity,
             key: quota.key,
         };

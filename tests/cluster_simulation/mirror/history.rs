@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use super::log::{Isolation, Log, Stamp};
+use super::log::{BatchIdentity, Isolation, Log};
 use crate::access::Access;
 use crate::invariants::MIRROR_PREFIX;
 use crate::model::Model;
@@ -17,17 +17,17 @@ use crate::transactional_producer::PARTITIONS;
 const READ_EVERY: Duration = Duration::from_millis(700);
 
 /// A partition, a leader epoch and an offset.
-type Place = (usize, i32, i64);
+type LogPosition = (usize, i32, i64);
 
 #[derive(Default)]
-struct Known {
-    batches: BTreeMap<Place, Stamp>,
-    predecessors: BTreeMap<Place, Stamp>,
-    values: BTreeMap<Place, Vec<u8>>,
+struct SeenBatches {
+    batches: BTreeMap<LogPosition, BatchIdentity>,
+    predecessors: BTreeMap<LogPosition, BatchIdentity>,
+    values: BTreeMap<LogPosition, Vec<u8>>,
 }
 
 #[derive(Clone, Default)]
-pub struct History(Rc<RefCell<Known>>);
+pub struct History(Rc<RefCell<SeenBatches>>);
 
 impl History {
     /// Reads the whole topic again and again, until the process is killed. Reports to `verdict`.

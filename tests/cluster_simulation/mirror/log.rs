@@ -27,7 +27,7 @@ pub enum Isolation {
 
 /// Identifies a batch in every history of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Stamp {
+pub struct BatchIdentity {
     pub base: i64,
     pub next: i64,
     pub epoch: i32,
@@ -50,7 +50,7 @@ pub struct Log {
     pub start: i64,
     /// The high watermark.
     pub end: i64,
-    pub batches: Vec<Stamp>,
+    pub batches: Vec<BatchIdentity>,
     pub records: Vec<Stored>,
 }
 
@@ -122,7 +122,7 @@ impl Log {
     }
 
     fn push(&mut self, batch: &Batch<'_>) -> Result<(), String> {
-        let stamp = Stamp {
+        let stamp = BatchIdentity {
             base: batch.base_offset().0,
             next: batch.next_offset().0,
             epoch: batch.leader_epoch().0,

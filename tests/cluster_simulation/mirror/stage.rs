@@ -38,7 +38,7 @@ pub struct Stage<'a> {
     pub is_supervised: bool,
     /// While this is set, the local producer must get no acknowledgement.
     pub is_read_only: bool,
-    /// What the local producer has sent and was told.
+    /// The local producer's records and their responses.
     pub local: Model,
     local_producer: Option<ProcessId>,
     /// The producers and the group on the source.
@@ -253,8 +253,8 @@ impl<'a> Stage<'a> {
         attempt: impl AsyncFn(&Peer, &Peer) -> Result<T, String> + 'static,
     ) -> Result<T, Violation> {
         let [source, mirror] = [self.source, self.mirror].map(|side| Peer::new(&*self.sides[side]));
-        let obstacle = Rc::new(RefCell::new(String::from("none")));
-        let slot = obstacle.clone();
+        let blocker = Rc::new(RefCell::new(String::from("none")));
+        let slot = blocker.clone();
         let outcome = self.complete(what, async move {
             loop {
                 match attempt(&source, &mirror).await {
@@ -266,9 +266,9 @@ impl<'a> Stage<'a> {
         });
         outcome.map_err(|violation| Violation {
             text: format!(
-                "{}\nlast obstacle until {what}: {}",
+                "{}\nlast blocker until {what}: {}",
                 violation.text,
-                obstacle.borrow()
+                blocker.borrow()
             ),
             ..violation
         })

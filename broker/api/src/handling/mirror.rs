@@ -47,7 +47,7 @@ pub async fn answer(
 fn authorize(context: &RequestContext, request: &MirrorRequest) -> Result<(), Refusal> {
     let (operation, topics): (_, &[String]) = match request {
         MirrorRequest::Status { topics, .. } => (AclOperation::Describe, topics),
-        MirrorRequest::Progress { .. } | MirrorRequest::Upkeep { .. } => (AclOperation::ClusterAction, &[]),
+        MirrorRequest::Progress { .. } | MirrorRequest::LinkTask { .. } => (AclOperation::ClusterAction, &[]),
         MirrorRequest::Check(_)
         | MirrorRequest::Create(_)
         | MirrorRequest::Alter { .. }
@@ -91,7 +91,7 @@ fn change_of(request: &MirrorRequest) -> Option<Change> {
         | MirrorRequest::Rehearse { .. }
         | MirrorRequest::Status { .. }
         | MirrorRequest::Progress { .. }
-        | MirrorRequest::Upkeep { .. } => return None,
+        | MirrorRequest::LinkTask { .. } => return None,
     };
     let operation = match request {
         MirrorRequest::Create(_) => AclOperation::Create,

@@ -17,7 +17,7 @@ use uuid::Uuid;
 
 use super::catalog::{self, SourceTopics};
 use super::copy::Copiers;
-use super::upkeep::{Board, Upkeep};
+use super::link_task::{LinkReports, LinkTask};
 use super::{local, source};
 use crate::Broker;
 use crate::local::{BROKER_TIMEOUT, KeptClient};
@@ -28,9 +28,9 @@ const QUESTION_TIMEOUT: Duration = Duration::from_millis(2_500);
 pub struct Host {
     pub node: Arc<Node>,
     pub main: Rc<Router>,
-    pub board: Arc<Board>,
+    pub reports: Arc<LinkReports>,
     /// By the name of the link. Empty unless this broker is the controller.
-    pub upkeeps: RefCell<BTreeMap<String, Rc<Upkeep>>>,
+    pub link_tasks: RefCell<BTreeMap<String, Rc<LinkTask>>>,
     copiers: Arc<Copiers>,
     /// Only for short questions, because a connection answers in order.
     brokers: KeptClient,
@@ -39,12 +39,12 @@ pub struct Host {
 }
 
 impl Host {
-    pub fn new(broker: &Broker<'_>, copiers: Arc<Copiers>, board: Arc<Board>) -> Host {
+    pub fn new(broker: &Broker<'_>, copiers: Arc<Copiers>, reports: Arc<LinkReports>) -> Host {
         Host {
             node: broker.node.clone(),
             main: broker.main.clone(),
-            board,
-            upkeeps: RefCell::default(),
+            reports,
+            link_tasks: RefCell::default(),
             copiers,
             brokers: KeptClient::new(BROKER_TIMEOUT),
             source_brokers: RefCell::default(),
@@ -87,9 +87,9 @@ impl Host {
     }
 
     /// Connects to the link's source, and lists its topics.
-    pub async fn survey(&self, link: &MirrorLink) -> Result<(Cluster, SourceTopics), Problem> {
+    pub async fn list_source_topics(&self, link: &MirrorLink) -> Result<(Cluster, SourceTopics), Problem> {
         let source = self.source(link, None).await?;
-        let topics = catalog::survey(&source, link).await?;
+        let topics = catalog::list_source_topics(&source, link).await?;
         Ok((source, topics))
     }
 
@@ -114,7 +114,7 @@ impl Host {
         self.brokers.disconnect();
     }
 
-    /// Sends `Progress` or `Upkeep` to a broker, which may be this one. The error is a phrase for the operator.
+    /// Sends `Progress` or `LinkTask` to a broker, which may be this one. The error is a phrase for the operator.
     pub async fn ask(&self, broker: BrokerId, request: MirrorRequest) -> Result<MirrorResponse, String> {
         let asking = async {
             match broker == self.node.id {
@@ -134,11 +134,11 @@ impl Host {
             MirrorRequest::Progress { link, topics, detail } => Ok(MirrorResponse::Progress(
                 self.progress(link, topics, detail).await,
             )),
-            MirrorRequest::Upkeep { link, refreshes } if self.is_controller() => {
-                if let Some(upkeep) = self.upkeeps.borrow().get(&link).filter(|_| refreshes) {
-                    upkeep.refresh();
+            MirrorRequest::LinkTask { link, refreshes } if self.is_controller() => {
+                if let Some(link_task) = self.link_tasks.borrow().get(&link).filter(|_| refreshes) {
+                    link_task.refresh();
                 }
-                Ok(MirrorResponse::Upkeep(Box::new(self.board.status(&link))))
+                Ok(MirrorResponse::LinkTask(Box::new(self.reports.status(&link))))
             }
             _ => Err(Refusal::new(
                 ErrorCode::NotController,

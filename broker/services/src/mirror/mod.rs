@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | `service`, `host` | main thread | starts the tasks, and holds the state that they share |
 //! | `requests`, `status`, `truncation`, `rollback`, `refusals` | main thread | the admin API |
-//! | `upkeep/` | main thread of the controller's broker | one task for each link: runs `catalog` and `groups`, promotions and failovers |
+//! | `link_task/` | main thread of the controller's broker | for each link, runs `catalog` and `groups`, promotions and failovers |
 //! | `catalog/` | main thread | copies topics, configs, ACLs and quotas |
 //! | `groups/` | main thread | copies the offsets of groups |
 //! | `copy/` | each shard | fetches the records from the source, and appends them |
@@ -14,6 +14,7 @@ mod catalog;
 mod copy;
 mod groups;
 mod host;
+mod link_task;
 mod local;
 mod refusals;
 mod requests;
@@ -23,6 +24,5 @@ mod source;
 mod source_marks;
 mod status;
 mod truncation;
-mod upkeep;
 
 pub use service::Mirrors;

@@ -22,14 +22,14 @@ use super::host::Host;
 use super::refusals::{
     check_no_rollback, find, invalid, lacks_mirrors, links_with, of_controller, of_source,
 };
-use super::status::{self, Rounds};
+use super::status::{self, RoundStart};
 use super::{local, rollback, source, truncation};
 use crate::jobs::{self, JobKind};
 
 /// How long a request creates mirrors. It leaves time for the status within the 30 s of a command.
 const CREATION_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a promotion looks for new topics before it begins. The console waits 5 s.
-const SURVEY_TIMEOUT: Duration = Duration::from_secs(3);
+const LISTING_TIMEOUT: Duration = Duration::from_secs(3);
 
 type Answer = Result<MirrorResponse, Refusal>;
 
@@ -44,7 +44,7 @@ pub async fn serve(host: Rc<Host>, calls: mailbox::Receiver<ServiceJob<MirrorCal
 
 fn kind_of(call: &MirrorCall) -> JobKind {
     match call.request {
-        MirrorRequest::Progress { .. } | MirrorRequest::Upkeep { .. } => JobKind::OfBroker,
+        MirrorRequest::Progress { .. } | MirrorRequest::LinkTask { .. } => JobKind::OfBroker,
         MirrorRequest::Status { .. } | MirrorRequest::Check(_) | MirrorRequest::Rehearse { .. } => {
             JobKind::Question
         }
@@ -60,7 +60,7 @@ async fn answer(host: &Host, request: MirrorRequest, visible: &VisibleTopics) ->
     let image = current_image(host).await?;
     let find = |link: &str, topics: &[String]| find(&image, link, topics, visible);
     match request {
-        MirrorRequest::Progress { .. } | MirrorRequest::Upkeep { .. } => host.answer(request).await,
+        MirrorRequest::Progress { .. } | MirrorRequest::LinkTask { .. } => host.answer(request).await,
         MirrorRequest::Check(link) => {
             let (link, source) = reach(host, *link).await?;
             let report = Box::pin(catalog::check(&host.main, &host.node, &link, &source)).await;
@@ -158,13 +158,15 @@ async fn reach(host: &Host, link: MirrorLink) -> Result<(MirrorLink, Cluster), R
     Ok((link, source))
 }
 
-/// The upkeep creates the same mirrors at the same time, and finishes what takes too long here.
+/// The link's task creates the same mirrors at the same time, and finishes what takes too long here.
 async fn create(host: &Host, link: MirrorLink) -> Answer {
     // A controller of an earlier release cannot read the command, and the user would be told that there is no controller.
     metadata::controller::check_mirror_support(&*current_image(host).await?).map_err(of_controller)?;
     let began = reactor::now();
     let (link, source) = reach(host, link).await?;
-    let topics = catalog::survey(&source, &link).await.map_err(of_source)?;
+    let topics = catalog::list_source_topics(&source, &link)
+        .await
+        .map_err(of_source)?;
     change(host, &link, MirrorChange::CreateLink(Box::new(link.clone()))).await?;
     // The controller has chosen the link's id.
     let link = find(
@@ -178,8 +180,8 @@ async fn create(host: &Host, link: MirrorLink) -> Answer {
     let image = current_image(host).await?;
     let mut facts = status::facts(host, &image, link, &[]).await;
     if let Some(outcome) = outcome {
-        facts.upkeep.problems.extend(outcome.problems());
-        facts.upkeep.omissions.extend(outcome.omissions());
+        facts.link_task.problems.extend(outcome.problems());
+        facts.link_task.omissions.extend(outcome.omissions());
     }
     Ok(MirrorResponse::Status(vec![merge(facts, Partitions::Worst)]))
 }
@@ -231,7 +233,7 @@ async fn resume(host: &Host, link: &MirrorLink) -> Answer {
     let done = replace(host, link, resumed).await?;
     // The end of a pause begins all rounds by itself.
     if !link.is_paused {
-        status::ask_controller(host, link, Rounds::Now).await;
+        status::ask_controller(host, link, RoundStart::Now).await;
     }
     Ok(done)
 }
@@ -244,7 +246,8 @@ async fn promote(host: &Host, link: &MirrorLink, topics: Vec<String>) -> Answer 
     // promotion waits for it, and the status lists such topics.
     if topics.is_empty()
         && !link.is_closed
-        && let Ok(Ok((source, found))) = reactor::timeout(SURVEY_TIMEOUT, host.survey(link)).await
+        && let Ok(Ok((source, found))) =
+            reactor::timeout(LISTING_TIMEOUT, host.list_source_topics(link)).await
     {
         match create_mirrors(host, link, &source, &found, CREATION_TIMEOUT).await {
             Some(outcome) if outcome.is_complete => {}

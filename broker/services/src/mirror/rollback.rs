@@ -65,20 +65,20 @@ fn promoted(
             _ if !names.is_empty() && !names.contains(&name) => continue,
             MirrorPhase::Copying => continue,
             MirrorPhase::Promoting => {
-                return Err(obstacle(
+                return Err(rejection(
                     &name,
                     "its promotion has not ended. Run `ringlog mirror promote --cancel`",
                 ));
             }
             MirrorPhase::FailingOver => {
-                return Err(obstacle(&name, "its failover has not ended. Wait for that"));
+                return Err(rejection(&name, "its failover has not ended. Wait for that"));
             }
             MirrorPhase::Promoted { .. } => {}
         }
         let ends =
             promotion_ends(image, &link.name, topic.id).filter(|ends| ends.iter().all(|end| end.is_some()));
         let unknown = "a partition was offline at the failover, so its end is unknown. Delete the topic, or name the others with --topic";
-        let mut ends = ends.ok_or_else(|| obstacle(&name, unknown))?;
+        let mut ends = ends.ok_or_else(|| rejection(&name, unknown))?;
         ends.resize(topic.partition_count(), Offset::ZERO);
         found.push(PromotedTopic {
             name,
@@ -95,7 +95,7 @@ async fn check_source(source: &Cluster, topics: &[PromotedTopic]) -> Result<(), 
     let names = Vec::from_iter(topics.iter().map(|topic| topic.name.as_str()));
     let gone = "the source no longer has it. Delete it here, or name the others with --topic";
     let listed = source.topics(Some(&names)).await.map_err(|error| match error {
-        AskError::NoTopic { topic } => obstacle(&topic, gone),
+        AskError::NoTopic { topic } => rejection(&topic, gone),
         error => of_source(problem_of(&error)),
     })?;
     let marks = source_marks(source, topics.iter().map(|topic| topic.name.clone()).collect())
@@ -105,8 +105,13 @@ async fn check_source(source: &Cluster, topics: &[PromotedTopic]) -> Result<(), 
         let there = listed
             .iter()
             .find(|there| there.name == topic.name && topic.has_source(there.id));
-        if there.ok_or_else(|| obstacle(&topic.name, gone))?.partitions.len() < topic.ends.len() {
-            return Err(obstacle(
+        if there
+            .ok_or_else(|| rejection(&topic.name, gone))?
+            .partitions
+            .len()
+            < topic.ends.len()
+        {
+            return Err(rejection(
                 &topic.name,
                 "it has more partitions than the source's topic. Add them there, or delete it here",
             ));
@@ -115,7 +120,7 @@ async fn check_source(source: &Cluster, topics: &[PromotedTopic]) -> Result<(), 
             .iter()
             .any(|(_, mark)| mark.phase.is_read_only() && strays::is_way_back(mark, topic.id))
         {
-            return Err(obstacle(&topic.name, "the source's topic has become its mirror"));
+            return Err(rejection(&topic.name, "the source's topic has become its mirror"));
         }
     }
     Ok(())
@@ -143,14 +148,14 @@ async fn check_appended(
             if progress.is_none_or(|progress| progress.next < end.0) {
                 let reason = "the source may lack some of its records. Repeat the rollback without --discard, or give them up with \
                     --cancel and then --discard";
-                return Err(obstacle(&topic.name, reason));
+                return Err(rejection(&topic.name, reason));
             }
         }
     }
     Ok(())
 }
 
-fn obstacle(topic: &str, reason: &str) -> Refusal {
+fn rejection(topic: &str, reason: &str) -> Refusal {
     Refusal::new(
         ErrorCode::PolicyViolation,
         format!("Topic {topic} cannot be rolled back: {reason}."),

@@ -13,14 +13,14 @@ use shard::Shard;
 
 use super::copy::Copiers;
 use super::host::Host;
+use super::link_task::{self, LinkReports};
 use super::requests;
-use super::upkeep::{self, Board};
 use crate::{Broker, Ready, Service};
 
 #[derive(Default)]
 pub struct Mirrors {
     copiers: Arc<Copiers>,
-    board: Arc<Board>,
+    reports: Arc<LinkReports>,
     /// Tells the main thread of a new image. `None` before the start.
     images: Mutex<Option<mailbox::Sender<()>>>,
     /// Whether the previous image had a link.
@@ -41,10 +41,10 @@ impl Service for Mirrors {
         let copiers = self.copiers.clone();
         let start = move |shard: Rc<Shard>| async move { copiers.start(shard) };
         drop(broker.main.everywhere(start));
-        let host = Rc::new(Host::new(broker, self.copiers.clone(), self.board.clone()));
+        let host = Rc::new(Host::new(broker, self.copiers.clone(), self.reports.clone()));
         let (sender, images) = mailbox::channel(1);
         *lock(&self.images) = Some(sender);
-        reactor::spawn(upkeep::supervise(host.clone(), images)).detach();
+        reactor::spawn(link_task::supervise(host.clone(), images)).detach();
         reactor::spawn(requests::serve(host, broker.node.mirrors.connect())).detach();
         Box::pin(async { Ok(None) })
     }
@@ -63,10 +63,10 @@ impl Service for Mirrors {
 
     fn collect(&self, out: &mut Snapshot) {
         self.copiers.collect(out);
-        self.board.collect(out);
+        self.reports.collect(out);
     }
 
     fn warnings(&self) -> String {
-        self.board.warnings()
+        self.reports.warnings()
     }
 }

@@ -9,8 +9,8 @@ use metadata::image::{ClusterImage, TopicImage};
 use mirror::copy::stop_problem;
 use mirror::status::LinkFacts;
 use mirror::{
-    Detail, FailoverReport, MirrorRequest, MirrorResponse, ObservedMirror, ObservedPartition,
-    PartitionProgress, Problem, ProblemKind, TopicProblem, UpkeepStatus, failover,
+    Detail, FailoverReport, LinkTaskStatus, MirrorRequest, MirrorResponse, ObservedMirror, ObservedPartition,
+    PartitionProgress, Problem, ProblemKind, TopicProblem, failover,
 };
 use reactor::join_all;
 use types::{BrokerId, LeanCollect, TopicIdPartition, UuidText};
@@ -33,11 +33,11 @@ pub async fn facts(host: &Host, image: &ClusterImage, link: MirrorLink, names: &
         }
     }
     let of_leaders = ask_leaders(host, &link, &mut mirrors, Detail::Lag);
-    let ((), mut upkeep) = join(of_leaders, ask_controller(host, &link, Rounds::AsPlanned)).await;
-    upkeep
+    let ((), mut link_task) = join(of_leaders, ask_controller(host, &link, RoundStart::AsPlanned)).await;
+    link_task
         .problems
         .retain(|found| found.topic.as_deref().is_none_or(is_named));
-    upkeep
+    link_task
         .omissions
         .retain(|omission| omission.topic.as_deref().is_none_or(is_named));
     LinkFacts {
@@ -45,7 +45,7 @@ pub async fn facts(host: &Host, image: &ClusterImage, link: MirrorLink, names: &
         link,
         phases,
         mirrors,
-        upkeep,
+        link_task,
     }
 }
 
@@ -70,22 +70,22 @@ pub fn failover_reports(image: &ClusterImage, link: &MirrorLink) -> BTreeMap<Uui
     reports.lean_collect()
 }
 
-/// When the upkeep that is asked begins its next rounds.
+/// When the link's task that is asked begins its next rounds.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Rounds {
+pub enum RoundStart {
     AsPlanned,
     Now,
 }
 
 /// If the controller's broker does not answer, the result has that as its problem.
-pub async fn ask_controller(host: &Host, link: &MirrorLink, rounds: Rounds) -> UpkeepStatus {
-    let request = MirrorRequest::Upkeep {
+pub async fn ask_controller(host: &Host, link: &MirrorLink, rounds: RoundStart) -> LinkTaskStatus {
+    let request = MirrorRequest::LinkTask {
         link: link.name.clone(),
-        refreshes: rounds == Rounds::Now,
+        refreshes: rounds == RoundStart::Now,
     };
     let why = match host.node.control.controller() {
         Some(controller) => match host.ask(controller, request).await {
-            Ok(MirrorResponse::Upkeep(status)) => return *status,
+            Ok(MirrorResponse::LinkTask(status)) => return *status,
             Ok(_) => format!("Broker {controller}, the controller, has answered another request"),
             Err(error) => format!("Broker {controller}, the controller, has not answered ({error})"),
         },
@@ -96,9 +96,9 @@ pub async fn ask_controller(host: &Host, link: &MirrorLink, rounds: Rounds) -> U
         format!("{why}. So the status lacks the groups, the stray writes and some problems."),
         "Ask again. If the problem stays, run `ringlog cluster health`.",
     );
-    UpkeepStatus {
+    LinkTaskStatus {
         problems: vec![TopicProblem { topic: None, problem }],
-        ..UpkeepStatus::default()
+        ..LinkTaskStatus::default()
     }
 }
 

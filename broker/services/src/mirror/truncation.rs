@@ -33,7 +33,7 @@ pub async fn permit(
     let stale = Vec::from_iter(stale);
     if !stale.is_empty() {
         // The mirror may be the only copy. It is emptied only if the source can fill it again.
-        let (_, topics) = host.survey(link).await.map_err(of_source)?;
+        let (_, topics) = host.list_source_topics(link).await.map_err(of_source)?;
         for (topic, mark) in &stale {
             if topics
                 .get(&topic.name)

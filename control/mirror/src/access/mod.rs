@@ -4,4 +4,4 @@ mod acls;
 mod quotas;
 
 pub use acls::{Acl, AclScope, AclVerdict};
-pub use quotas::{QUOTA_NOTES, QuotaId, QuotaPlan, Quotas};
+pub use quotas::{QUOTA_NOTES, Quotas, SettingId, SettingsPlan};

@@ -15,39 +15,39 @@ use std::fmt;
 pub const QUOTA_NOTES: &str = "quota.";
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct QuotaId {
+pub struct SettingId {
     /// Names by entity type. `None`: the default entity of the type.
     pub entity: BTreeMap<String, Option<String>>,
     pub key: String,
 }
 
-pub type Quotas = BTreeMap<QuotaId, f64>;
+pub type Quotas = BTreeMap<SettingId, f64>;
 
-/// `None` removes a quota or a note. The configs of groups follow the same plan, with texts as values.
+/// The changes of quotas, or of group configs with texts as values. `None` removes a setting or a note.
 #[derive(Debug, Default, PartialEq)]
-pub struct QuotaPlan<V = f64> {
+pub struct SettingsPlan<V = f64> {
     /// Notes to write before the changes.
-    pub claims: Vec<(QuotaId, Option<V>)>,
-    pub changes: Vec<(QuotaId, Option<V>)>,
+    pub claims: Vec<(SettingId, Option<V>)>,
+    pub changes: Vec<(SettingId, Option<V>)>,
     /// Notes to write after the changes, except for those that were rejected.
-    pub notes: Vec<(QuotaId, Option<V>)>,
+    pub notes: Vec<(SettingId, Option<V>)>,
     /// An operator has given these another value here.
-    pub conflicts: Vec<QuotaId>,
+    pub conflicts: Vec<SettingId>,
 }
 
-impl QuotaId {
+impl SettingId {
     pub fn to_note(&self, prefix: &str) -> String {
         format!("{prefix}{}", serde_json::json!([self.entity, self.key]))
     }
 
     /// Takes the key of a note without its prefix.
-    pub fn from_note(note: &str) -> Option<QuotaId> {
+    pub fn from_note(note: &str) -> Option<SettingId> {
         let (entity, key) = serde_json::from_str(note).ok()?;
-        Some(QuotaId { entity, key })
+        Some(SettingId { entity, key })
     }
 }
 
-impl fmt::Display for QuotaId {
+impl fmt::Display for SettingId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} of", self.key)?;
         for (kind, name) in &self.entity {
@@ -57,13 +57,13 @@ impl fmt::Display for QuotaId {
     }
 }
 
-impl<V: Clone + Default + PartialEq> QuotaPlan<V> {
+impl<V: Clone + Default + PartialEq> SettingsPlan<V> {
     pub fn new(
-        source: &BTreeMap<QuotaId, V>,
-        local: &BTreeMap<QuotaId, V>,
-        noted: &BTreeMap<QuotaId, V>,
+        source: &BTreeMap<SettingId, V>,
+        local: &BTreeMap<SettingId, V>,
+        noted: &BTreeMap<SettingId, V>,
     ) -> Self {
-        let mut plan = QuotaPlan::default();
+        let mut plan = SettingsPlan::default();
         let gone = noted.keys().filter(|id| !source.contains_key(*id));
         for id in source.keys().chain(gone) {
             let [wanted, present, note] = [source, local, noted].map(|quotas| quotas.get(id));
@@ -94,9 +94,9 @@ impl<V: Clone + Default + PartialEq> QuotaPlan<V> {
 mod tests {
     use super::*;
 
-    fn id() -> QuotaId {
+    fn id() -> SettingId {
         let entity = [("user", Some("CN=a,\"b\"")), ("client-id", None)];
-        QuotaId {
+        SettingId {
             entity: entity
                 .map(|(kind, name)| (kind.to_owned(), name.map(str::to_owned)))
                 .into(),
@@ -107,7 +107,7 @@ mod tests {
     /// The quota and its note after a pass that makes only the first `step_count` of its three steps.
     fn pass(wanted: Option<f64>, state: [Option<f64>; 2], step_count: usize) -> [Option<f64>; 2] {
         let quotas = |value: Option<f64>| Quotas::from_iter(value.map(|value| (id(), value)));
-        let plan = QuotaPlan::new(&quotas(wanted), &quotas(state[0]), &quotas(state[1]));
+        let plan = SettingsPlan::new(&quotas(wanted), &quotas(state[0]), &quotas(state[1]));
         let mut state = state;
         for (at, step) in [(1, plan.claims), (0, plan.changes), (1, plan.notes)]
             .into_iter()
@@ -148,6 +148,6 @@ mod tests {
     fn the_key_of_a_note_keeps_its_format() {
         let key = r#"[{"client-id":null,"user":"CN=a,\"b\""},"producer_byte_rate"]"#;
         assert_eq!(id().to_note(QUOTA_NOTES), format!("quota.{key}"));
-        assert_eq!(QuotaId::from_note(key), Some(id()));
+        assert_eq!(SettingId::from_note(key), Some(id()));
     }
 }

@@ -7,14 +7,14 @@ use crate::{Omission, listed, setting_differences};
 
 /// `None`: the source has not told, because the link's principal may not ask or the source lacks the API.
 #[derive(Debug, Default)]
-pub struct Leftovers {
+pub struct UncopiedState {
     pub cluster_id: String,
-    /// Those that this cluster lacks.
+    /// The users that this cluster lacks.
     pub scram_users: Option<Vec<String>>,
     pub has_tokens: Option<bool>,
     /// Each with whether its transaction is open.
     pub transactional_ids: Option<Vec<(String, bool)>>,
-    /// Of one broker.
+    /// The configs of one broker.
     pub broker_configs: Option<Vec<SourceConfig>>,
     /// The source has an authorizer, as far as known.
     pub may_have_acls: bool,
@@ -30,7 +30,7 @@ const AUTHORIZATION: [&str; 5] = [
 ];
 const NOT_SHOWN: &str = "if the source has any: it does not show them to the link";
 
-impl Leftovers {
+impl UncopiedState {
     /// Whether the source's brokers have a key for delegation tokens. Without one, there are no tokens.
     pub fn allows_tokens(&self) -> Option<bool> {
         let is_key = |name: &str| {
@@ -154,7 +154,7 @@ mod tests {
     use super::*;
 
     /// The subjects of the omissions, after the one about the cluster id.
-    fn subjects(leftovers: &Leftovers) -> Vec<String> {
+    fn subjects(leftovers: &UncopiedState) -> Vec<String> {
         let (broker, none) = (
             BrokerConfig::from_settings(Settings::default()).unwrap().0,
             Overrides::new(),
@@ -167,8 +167,8 @@ mod tests {
             .collect()
     }
 
-    fn plain() -> Leftovers {
-        Leftovers {
+    fn plain() -> UncopiedState {
+        UncopiedState {
             cluster_id: "id".to_owned(),
             scram_users: Some(Vec::new()),
             has_tokens: Some(false),
@@ -182,9 +182,9 @@ mod tests {
     #[test]
     fn only_what_is_present_or_unknown_is_listed() {
         assert_eq!(subjects(&plain()), Vec::<String>::new());
-        let unknown = subjects(&Leftovers::default());
+        let unknown = subjects(&UncopiedState::default());
         assert!(unknown.len() == 5 && unknown.iter().all(|what| what.ends_with(NOT_SHOWN)));
-        let busy = Leftovers {
+        let busy = UncopiedState {
             scram_users: Some(vec!["alice".to_owned()]),
             transactional_ids: Some(vec![("a".to_owned(), false), ("b".to_owned(), true)]),
             ..plain()
@@ -212,7 +212,7 @@ mod tests {
             is_override: false,
             is_set: true,
         });
-        let secured = Leftovers {
+        let secured = UncopiedState {
             broker_configs: Some(configs.into()),
             ..plain()
         };

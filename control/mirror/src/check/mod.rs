@@ -7,7 +7,7 @@ mod report;
 mod sample;
 mod settings;
 
-pub use leftovers::Leftovers;
+pub use leftovers::UncopiedState;
 pub use rehearsal::{Concern, ConcernKind, Rehearsal};
 pub use report::{CheckReport, CheckedTopic};
 pub use sample::{FETCH_VERSION_MIN, RecordSample};

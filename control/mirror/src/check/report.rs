@@ -22,7 +22,7 @@ pub struct CheckReport {
     pub copy_seconds: Option<u64>,
     /// These keep topics from being copied. The command then fails.
     pub problems: Vec<TopicProblem>,
-    /// What cannot be carried, each with what the operator does instead.
+    /// The things that a link cannot copy, each with its remedy.
     pub omissions: Vec<Omission>,
 }
 

@@ -1,4 +1,4 @@
-//! What the first batches of some partitions tell about the size and the format of all records.
+//! Estimates the size and the format of all records from the first batches of some partitions.
 
 use std::collections::BTreeMap;
 

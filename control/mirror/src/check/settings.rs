@@ -7,7 +7,7 @@ use crate::topics::SourceConfig;
 
 /// The values of this cluster that can break a client of the source.
 #[derive(Clone, Copy)]
-enum Harmful {
+enum HarmfulValue {
     Lower,
     Higher,
     /// A list that lacks an entry of the source's.
@@ -16,29 +16,29 @@ enum Harmful {
 }
 
 /// Each row has the effect on clients, and the settings that have it.
-const NOTICED: [(Harmful, &str, &[&str]); 12] = [
+const NOTICED: [(HarmfulValue, &str, &[&str]); 12] = [
     (
-        Harmful::Lower,
+        HarmfulValue::Lower,
         "A producer with a longer transaction.timeout.ms, such as Flink's sink, cannot start.",
         &["transaction.max.timeout.ms"],
     ),
     (
-        Harmful::Lower,
+        HarmfulValue::Lower,
         "Idle producers expire earlier.",
         &["producer.id.expiration.ms", "transactional.id.expiration.ms"],
     ),
     (
-        Harmful::Lower,
+        HarmfulValue::Lower,
         "Groups without members lose their offsets earlier.",
         &["offsets.retention.minutes"],
     ),
     (
-        Harmful::Lower,
+        HarmfulValue::Lower,
         "Larger requests are rejected.",
         &["offset.metadata.max.bytes", "socket.request.max.bytes"],
     ),
     (
-        Harmful::Lower,
+        HarmfulValue::Lower,
         "Consumers above this limit cannot join.",
         &[
             "group.max.session.timeout.ms",
@@ -49,12 +49,12 @@ const NOTICED: [(Harmful, &str, &[&str]); 12] = [
         ],
     ),
     (
-        Harmful::Higher,
+        HarmfulValue::Higher,
         "Consumers with a shorter session.timeout.ms cannot join.",
         &["group.min.session.timeout.ms"],
     ),
     (
-        Harmful::Lower,
+        HarmfulValue::Lower,
         "Silent clients time out earlier.",
         &[
             "connections.max.idle.ms",
@@ -64,7 +64,7 @@ const NOTICED: [(Harmful, &str, &[&str]); 12] = [
         ],
     ),
     (
-        Harmful::Other,
+        HarmfulValue::Other,
         "Share groups deliver records again by other rules.",
         &[
             "group.share.delivery.count.limit",
@@ -72,17 +72,17 @@ const NOTICED: [(Harmful, &str, &[&str]); 12] = [
         ],
     ),
     (
-        Harmful::Lacking,
+        HarmfulValue::Lacking,
         "Clients that ask for a missing one are rejected.",
         &["group.consumer.assignors", "sasl.enabled.mechanisms"],
     ),
     (
-        Harmful::Other,
+        HarmfulValue::Other,
         "It decides whether clients can create or delete topics.",
         &["auto.create.topics.enable", "delete.topic.enable"],
     ),
     (
-        Harmful::Other,
+        HarmfulValue::Other,
         NEW_TOPICS,
         &[
             "compression.type",
@@ -92,7 +92,7 @@ const NOTICED: [(Harmful, &str, &[&str]); 12] = [
         ],
     ),
     (
-        Harmful::Lower,
+        HarmfulValue::Lower,
         NEW_TOPICS,
         &[
             "default.replication.factor",
@@ -152,7 +152,7 @@ fn effective(values: &Overrides, name: &str) -> Option<String> {
     }
 }
 
-impl Harmful {
+impl HarmfulValue {
     fn holds(self, there: &str, here: &str) -> bool {
         // A negative number means no limit.
         let limit = |text: &str| {
@@ -169,10 +169,10 @@ impl Harmful {
             !wanted.split(',').all(has)
         };
         match self {
-            Harmful::Lower => limits.is_some_and(|(here, there)| here < there),
-            Harmful::Higher => limits.is_some_and(|(here, there)| here > there),
-            Harmful::Lacking => lacks(here, there),
-            Harmful::Other => lacks(here, there) || lacks(there, here),
+            HarmfulValue::Lower => limits.is_some_and(|(here, there)| here < there),
+            HarmfulValue::Higher => limits.is_some_and(|(here, there)| here > there),
+            HarmfulValue::Lacking => lacks(here, there),
+            HarmfulValue::Other => lacks(here, there) || lacks(there, here),
         }
     }
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use reactor::Instant;
 use types::{Offset, Timestamp};
 
-use super::message::Terms;
+use super::message::Leadership;
 
 /// It outlives a leader epoch if the same broker leads in the next one. `complete_at <= heard_at`.
 #[derive(Clone, Debug)]
@@ -113,10 +113,10 @@ impl Freshness {
         self.reach(held.end);
     }
 
-    pub fn handle_appended(&mut self, end: Offset, timestamp: Timestamp, terms: &Terms) {
+    pub fn handle_appended(&mut self, end: Offset, timestamp: Timestamp, leadership: &Leadership) {
         // Kafka takes the high watermark of a response before it reads the records.
         self.source_end = self.source_end.max(Some(end));
-        self.newest_ms = self.newest_ms.max(Some(timestamp.0.max(terms.created_ms)));
+        self.newest_ms = self.newest_ms.max(Some(timestamp.0.max(leadership.created_ms)));
         self.reach(end);
     }
 
@@ -157,11 +157,11 @@ impl Freshness {
     }
 
     /// The timestamp of the last batch that earlier leaders have appended. The first copy has old records, which say nothing about it.
-    pub fn handle_last_timestamp(&mut self, timestamp: Timestamp, terms: &Terms) {
+    pub fn handle_last_timestamp(&mut self, timestamp: Timestamp, leadership: &Leadership) {
         if self.newest_ms.is_none() {
-            self.newest_ms = Some(match terms.may_be_adopted && timestamp.is_some() {
+            self.newest_ms = Some(match leadership.may_be_adopted && timestamp.is_some() {
                 true => timestamp.0,
-                false => timestamp.0.max(terms.created_ms),
+                false => timestamp.0.max(leadership.created_ms),
             });
         }
     }

@@ -1,4 +1,4 @@
-//! What a [`PartitionCopy`](super::PartitionCopy) is told, what it asks the source, and what it has the broker do.
+//! The inputs of a [`PartitionCopy`](super::PartitionCopy), its requests to the source, and its actions.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 /// The facts that hold for one leadership of a mirror partition.
 #[derive(Clone, Copy, Debug)]
-pub struct Terms {
+pub struct Leadership {
     /// The epoch in which this broker leads.
     pub leader_epoch: LeaderEpoch,
     /// From the topic's mark. Nil if the source had no topic ids.
@@ -51,7 +51,7 @@ pub struct NeedsLog;
 
 /// The next request to the source's leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ask {
+pub enum SourceRequest {
     Fetch(Position),
     /// ListOffsets, for the earliest and the latest offset.
     Offsets,

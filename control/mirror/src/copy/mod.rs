@@ -24,7 +24,10 @@ mod run;
 #[cfg(test)]
 mod tests;
 
-pub use message::{Action, Ask, LogFacts, MirrorLog, NeedsLog, Position, Response, Terms, Truncation};
+pub use message::Leadership as Terms;
+pub use message::{
+    Action, Leadership, LogFacts, MirrorLog, NeedsLog, Position, Response, SourceRequest, Truncation,
+};
 pub use pace::FetchSize;
 pub use partition::PartitionCopy;
 pub use problems::stop_problem;

@@ -32,10 +32,10 @@ use types::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 use uuid::Uuid;
 
 use super::freshness::Freshness;
-use super::message::{Action, Ask, LogFacts, Position, Terms, Truncation};
+use super::message::{Action, Leadership, LogFacts, Position, SourceRequest, Truncation};
 use super::pace::Window;
 use super::problems;
-use super::run::Run;
+use super::run::BatchRun;
 use crate::planted::{self, Bug};
 use crate::{Problem, ProblemKind};
 
@@ -44,7 +44,7 @@ mod responses;
 /// One leadership of a mirror partition. It begins without a route, and needs [`PartitionCopy::handle_log`] before it gets one.
 #[derive(Debug)]
 pub struct PartitionCopy {
-    terms: Terms,
+    leadership: Leadership,
     state: State,
     log: LogFacts,
     source_topic_id: Uuid,
@@ -58,7 +58,7 @@ pub struct PartitionCopy {
     /// Since when all responses have shown that the source lacks the mirror's history.
     short_since: Option<Instant>,
     /// The batches of the last [`Action::Append`].
-    appending: Option<Run>,
+    appending: Option<BatchRun>,
     freshness: Freshness,
     window: Window,
     failure: Option<Failure>,
@@ -106,7 +106,12 @@ fn is_repartition_topic(name: &str) -> bool {
 
 impl PartitionCopy {
     /// `earlier`: this broker has led the partition until now, so its knowledge of the lag stays.
-    pub fn new(now: Instant, wall_ms: i64, terms: Terms, earlier: Option<&PartitionCopy>) -> PartitionCopy {
+    pub fn new(
+        now: Instant,
+        wall_ms: i64,
+        leadership: Leadership,
+        earlier: Option<&PartitionCopy>,
+    ) -> PartitionCopy {
         let mut freshness = earlier.map_or_else(
             || Freshness::new(now, wall_ms),
             |earlier| earlier.freshness.clone(),
@@ -118,10 +123,10 @@ impl PartitionCopy {
             last_epoch: LeaderEpoch::NONE,
         };
         PartitionCopy {
-            terms,
+            leadership,
             state: State::Unrouted,
             log: earlier.map_or(empty, |earlier| earlier.log),
-            source_topic_id: earlier.map_or(terms.source_topic_id, |earlier| earlier.source_topic_id),
+            source_topic_id: earlier.map_or(leadership.source_topic_id, |earlier| earlier.source_topic_id),
             source_epoch: LeaderEpoch::NONE,
             first_offset: Offset::ZERO,
             is_checked: false,
@@ -141,16 +146,16 @@ impl PartitionCopy {
     }
 
     /// The next request on a connection that has this version of Fetch.
-    pub fn ask(&self, fetch_version: i16) -> Option<Ask> {
+    pub fn ask(&self, fetch_version: i16) -> Option<SourceRequest> {
         let (last_epoch, has_last_epoch) = (self.last_epoch(), fetch_version >= LAST_EPOCH_SINCE);
         match self.state {
             State::Unrouted | State::Stopped(_) => None,
-            State::AskingOffsets => Some(Ask::Offsets),
-            State::Searching { epoch, .. } => Some(Ask::EpochEnd(epoch)),
+            State::AskingOffsets => Some(SourceRequest::Offsets),
+            State::Searching { epoch, .. } => Some(SourceRequest::EpochEnd(epoch)),
             State::Fetching if last_epoch.is_some() && !has_last_epoch && !self.is_checked => {
-                Some(Ask::EpochEnd(last_epoch))
+                Some(SourceRequest::EpochEnd(last_epoch))
             }
-            State::Fetching => Some(Ask::Fetch(Position {
+            State::Fetching => Some(SourceRequest::Fetch(Position {
                 offset: self.fetch_offset(),
                 last_epoch: if has_last_epoch {
                     last_epoch
@@ -172,7 +177,7 @@ impl PartitionCopy {
 
     /// The timestamp of the log's last batch, see [`PartitionCopy::needs_last_timestamp`].
     pub fn handle_last_timestamp(&mut self, timestamp: Timestamp) {
-        self.freshness.handle_last_timestamp(timestamp, &self.terms);
+        self.freshness.handle_last_timestamp(timestamp, &self.leadership);
     }
 
     /// The source has named the topic's id and the partition's leader. The id may be nil, and the epoch `NONE`.
@@ -204,7 +209,7 @@ impl PartitionCopy {
         }
         self.failure = None;
         self.freshness
-            .handle_appended(log.end, run.last_timestamp, &self.terms);
+            .handle_appended(log.end, run.last_timestamp, &self.leadership);
         self.follow_start();
         if self.window.fill(now, run.bytes.len()) {
             self.actions.push_back(Action::AwaitReplicas(log.end));
@@ -332,7 +337,7 @@ impl PartitionCopy {
     }
 
     fn is_other_topic(&self, topic_id: Uuid) -> bool {
-        let marked = self.terms.source_topic_id;
+        let marked = self.leadership.source_topic_id;
         !marked.is_nil() && !topic_id.is_nil() && topic_id != marked
     }
 
@@ -346,7 +351,7 @@ impl PartitionCopy {
     }
 
     fn keep_ahead_of(&mut self, epoch: LeaderEpoch) {
-        if epoch.is_some() && is_losing_lead(self.terms.leader_epoch, epoch) {
+        if epoch.is_some() && is_losing_lead(self.leadership.leader_epoch, epoch) {
             self.actions.push_back(Action::RaiseEpochs(lead_over(epoch)));
         }
     }

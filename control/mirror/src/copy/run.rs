@@ -7,14 +7,14 @@ use types::{LeaderEpoch, Offset, Timestamp};
 
 /// One or more whole batches.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Run {
+pub(super) struct BatchRun {
     pub bytes: Range<usize>,
     pub base_offset: Offset,
     /// The offset after the first batch.
     pub first_end: Offset,
     /// Compaction has removed records between the fetch offset and the end of the run.
     pub has_holes: bool,
-    /// Of the last batch that begins before the first missing record. `NONE` without one.
+    /// The timestamp of the last batch that begins before the first missing record. `NONE` without one.
     pub timestamp_before_holes: Timestamp,
     pub last_epoch: LeaderEpoch,
     pub last_timestamp: Timestamp,
@@ -22,7 +22,7 @@ pub(super) struct Run {
 
 /// Why the first batch cannot be appended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Obstacle {
+pub(super) enum UnusableBatch {
     /// The response has no whole batch at or after the fetch offset.
     NoBatch,
     OldFormat,
@@ -31,16 +31,16 @@ pub(super) enum Obstacle {
     EpochAhead(LeaderEpoch),
 }
 
-impl Run {
+impl BatchRun {
     /// The run ends before an obstacle, which the next response then has first. Kafka ends a response with a part of a batch.
-    pub fn find(records: &[u8], from: Offset, own_epoch: LeaderEpoch) -> Result<Run, Obstacle> {
-        let (mut run, mut at, mut next): (Option<Run>, usize, Offset) = (None, 0, from);
-        let obstacle = loop {
+    pub fn find(records: &[u8], from: Offset, own_epoch: LeaderEpoch) -> Result<BatchRun, UnusableBatch> {
+        let (mut run, mut at, mut next): (Option<BatchRun>, usize, Offset) = (None, 0, from);
+        let unusable = loop {
             let batch = match Batch::split_first(&records[at..]) {
                 Ok((batch, _)) => batch,
-                Err(BatchError::Empty | BatchError::Truncated { .. }) => break Obstacle::NoBatch,
-                Err(BatchError::Magic { magic: 0 | 1 }) => break Obstacle::OldFormat,
-                Err(error) => break Obstacle::Malformed(error.to_string()),
+                Err(BatchError::Empty | BatchError::Truncated { .. }) => break UnusableBatch::NoBatch,
+                Err(BatchError::Magic { magic: 0 | 1 }) => break UnusableBatch::OldFormat,
+                Err(error) => break UnusableBatch::Malformed(error.to_string()),
             };
             let bytes = at..at + batch.size_bytes();
             at = bytes.end;
@@ -48,13 +48,13 @@ impl Run {
                 continue;
             }
             if batch.leader_epoch() >= own_epoch {
-                break Obstacle::EpochAhead(batch.leader_epoch());
+                break UnusableBatch::EpochAhead(batch.leader_epoch());
             }
             // No CRC covers the base offset, and a negative one must not become the start of a log.
             if !batch.base_offset().is_some() {
-                break Obstacle::Malformed(format!("base offset {}", batch.base_offset()));
+                break UnusableBatch::Malformed(format!("base offset {}", batch.base_offset()));
             }
-            let run = run.get_or_insert(Run {
+            let run = run.get_or_insert(BatchRun {
                 bytes,
                 base_offset: batch.base_offset(),
                 first_end: batch.next_offset(),
@@ -72,6 +72,6 @@ impl Run {
             (run.bytes.end, next) = (at, batch.next_offset());
             (run.last_epoch, run.last_timestamp) = (batch.leader_epoch(), batch.max_timestamp());
         };
-        run.ok_or(obstacle)
+        run.ok_or(unusable)
     }
 }

@@ -10,11 +10,11 @@ const RETENTION_MS: i64 = 1_000;
 /// One group in both clusters. The link's note survives a change of controller.
 struct Group {
     state: GroupState,
-    look: Look,
+    snapshot: GroupSnapshot,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Fate {
+enum CommitOutcome {
     Confirmed,
     ResponseLost,
     RequestLost,
@@ -33,7 +33,7 @@ impl Group {
     fn at_source(offset: i64) -> Group {
         let mut group = Group {
             state: GroupState::new(false),
-            look: Look {
+            snapshot: GroupSnapshot {
                 now: Timestamp(0),
                 retention_ms: Some(RETENTION_MS),
                 has_members: false,
@@ -52,7 +52,7 @@ impl Group {
     }
 
     fn topic(&mut self, id: Uuid) -> &mut TopicOffsets {
-        self.look.topics.entry(id).or_default()
+        self.snapshot.topics.entry(id).or_default()
     }
 
     fn source(&mut self, offset: i64) {
@@ -74,15 +74,15 @@ impl Group {
     }
 
     /// Returns the number of commits that were sent.
-    fn send(&mut self, fate: Fate) -> usize {
-        let writes = self.state.decide(&self.look);
+    fn send(&mut self, outcome: CommitOutcome) -> usize {
+        let writes = self.state.decide(&self.snapshot);
         let count = writes.values().map(Commits::len).sum();
         for (id, commits) in writes {
-            if !matches!(fate, Fate::RequestLost) {
+            if !matches!(outcome, CommitOutcome::RequestLost) {
                 self.topic(id).local.extend(commits);
             }
-            if matches!(fate, Fate::Confirmed) {
-                self.state.confirm(id, self.look.now);
+            if matches!(outcome, CommitOutcome::Confirmed) {
+                self.state.confirm(id, self.snapshot.now);
             }
         }
         count
@@ -90,7 +90,7 @@ impl Group {
 
     /// Returns the local offset of the first partition after a round; -1 for none.
     fn round(&mut self) -> i64 {
-        self.send(Fate::Confirmed);
+        self.send(CommitOutcome::Confirmed);
         let local = self.topic(TOPIC).local.get(&PartitionId(0));
         local.map_or(-1, |commit| commit.offset.0)
     }
@@ -114,16 +114,16 @@ fn the_source_wins_in_both_directions_until_the_group_moves() {
 #[test]
 fn unchanged_offsets_are_written_only_against_their_expiry() {
     let mut group = Group::copied(10);
-    assert_eq!(group.send(Fate::Confirmed), 0);
-    group.look.now = Timestamp(RETENTION_MS / 2);
-    assert_eq!(group.send(Fate::RequestLost), 1);
-    assert_eq!(group.send(Fate::Confirmed), 1);
-    assert_eq!(group.send(Fate::Confirmed), 0);
+    assert_eq!(group.send(CommitOutcome::Confirmed), 0);
+    group.snapshot.now = Timestamp(RETENTION_MS / 2);
+    assert_eq!(group.send(CommitOutcome::RequestLost), 1);
+    assert_eq!(group.send(CommitOutcome::Confirmed), 1);
+    assert_eq!(group.send(CommitOutcome::Confirmed), 0);
     group.change_controller();
-    assert_eq!(group.send(Fate::Confirmed), 1);
-    group.look.retention_ms = None;
+    assert_eq!(group.send(CommitOutcome::Confirmed), 1);
+    group.snapshot.retention_ms = None;
     group.change_controller();
-    assert_eq!(group.send(Fate::Confirmed), 0);
+    assert_eq!(group.send(CommitOutcome::Confirmed), 0);
 }
 
 /// Breaks in production: a group that has moved and is stopped for a while repeats or skips records.
@@ -144,7 +144,7 @@ fn progress_and_rewinds_here_survive_a_change_of_controller() {
 
 /// Breaks in production: a group moves while the controller changes, and the new one overwrites it.
 #[test]
-fn a_first_look_overwrites_no_commit_of_a_client() {
+fn a_first_round_overwrites_no_commit_of_a_client() {
     for offset in [15, 5] {
         let mut group = Group::at_source(10);
         group.local(commit(offset));
@@ -157,7 +157,7 @@ fn a_first_look_overwrites_no_commit_of_a_client() {
 
 /// Breaks in production: a group that is rewound on the source while the controller changes skips records here.
 #[test]
-fn a_first_look_overwrites_each_copy() {
+fn a_first_round_overwrites_each_copy() {
     for offset in [150, 10] {
         let mut group = Group::copied(100);
         group.change_controller();
@@ -169,10 +169,10 @@ fn a_first_look_overwrites_each_copy() {
 /// Breaks in production: one timeout ends the copy for a group.
 #[test]
 fn a_write_with_an_unknown_outcome_is_no_local_progress() {
-    for fate in [Fate::ResponseLost, Fate::RequestLost] {
+    for outcome in [CommitOutcome::ResponseLost, CommitOutcome::RequestLost] {
         let mut group = Group::copied(10);
         group.source(20);
-        group.send(fate);
+        group.send(outcome);
         group.source(8);
         assert_eq!(group.round(), 8);
     }
@@ -183,9 +183,9 @@ fn a_write_with_an_unknown_outcome_is_no_local_progress() {
 fn a_pending_commit_delays_the_copy() {
     let mut group = Group::copied(10);
     group.source(20);
-    group.look.has_pending_commit = true;
+    group.snapshot.has_pending_commit = true;
     assert_eq!(group.round(), 10);
-    group.look.has_pending_commit = false;
+    group.snapshot.has_pending_commit = false;
     assert_eq!(group.round(), 20);
 }
 
@@ -195,7 +195,7 @@ fn a_group_that_returns_to_the_source_follows_again() {
     let mut group = Group::copied(10);
     group.topic(OTHER_TOPIC).source.insert(PartitionId(0), commit(1));
     group.round();
-    group.look.has_members = true;
+    group.snapshot.has_members = true;
     group.round();
     assert!(group.state.is_moved());
     group.local(commit(15));
@@ -204,7 +204,7 @@ fn a_group_that_returns_to_the_source_follows_again() {
     assert_eq!(group.round(), 15);
     group.source(16);
     assert_eq!(group.round(), 15);
-    group.look.has_members = false;
+    group.snapshot.has_members = false;
     assert_eq!(group.round(), 16);
     assert!(!group.state.is_moved());
 }
@@ -234,9 +234,9 @@ fn an_adopted_topic_loses_its_old_offsets() {
         group.state = GroupState::new(is_noted);
         group.local(commit(50));
         group.topic(TOPIC).is_adopted = true;
-        group.look.has_members = true;
+        group.snapshot.has_members = true;
         assert_eq!(group.round(), 50);
-        group.look.has_members = false;
+        group.snapshot.has_members = false;
         group.round()
     };
     assert_eq!((adopted(false), adopted(true)), (10, 10));
@@ -248,7 +248,7 @@ enum Event {
     Local(i32, i64),
     Members(bool),
     NewController,
-    Round(Fate),
+    Round(CommitOutcome),
 }
 
 fn event() -> impl Strategy<Value = Event> {
@@ -257,9 +257,9 @@ fn event() -> impl Strategy<Value = Event> {
         3 => Event::Local(partition, offset),
         4 => Event::Members(offset < 4),
         5 => Event::NewController,
-        6 => Event::Round(Fate::ResponseLost),
-        7 => Event::Round(Fate::RequestLost),
-        _ => Event::Round(Fate::Confirmed),
+        6 => Event::Round(CommitOutcome::ResponseLost),
+        7 => Event::Round(CommitOutcome::RequestLost),
+        _ => Event::Round(CommitOutcome::Confirmed),
     })
 }
 
@@ -280,7 +280,7 @@ proptest! {
         let (mut is_unseen, mut has_progress, mut is_last) = (false, false, false);
         let (mut has_memory, mut is_undisturbed) = (false, true);
         for (step, event) in events.into_iter().enumerate() {
-            group.look.now.0 += RETENTION_MS / 20;
+            group.snapshot.now.0 += RETENTION_MS / 20;
             is_undisturbed &= matches!(event, Event::Source(..) | Event::Round(_) | Event::NewController);
             match event {
                 Event::Source(partition, offset) => {
@@ -292,21 +292,21 @@ proptest! {
                     group.topic(TOPIC).local.insert(PartitionId(partition), own);
                     (is_unseen, has_progress) = (true, true);
                 }
-                Event::Members(true) => group.look.has_members = true,
-                Event::Members(false) => group.look.has_members = false,
+                Event::Members(true) => group.snapshot.has_members = true,
+                Event::Members(false) => group.snapshot.has_members = false,
                 Event::NewController => {
                     group.change_controller();
                     has_memory = false;
                 }
-                Event::Round(fate) => {
+                Event::Round(outcome) => {
                     is_last |= is_unseen && has_memory;
                     let is_ahead = has_progress && group.topic(TOPIC).is_local_ahead();
-                    let count = group.send(fate);
+                    let count = group.send(outcome);
                     if is_last || is_ahead {
                         prop_assert!(count == 0 && group.state.is_moved());
                     }
-                    prop_assert!(count == 0 || !group.look.has_members);
-                    if is_undisturbed && !matches!(fate, Fate::RequestLost) {
+                    prop_assert!(count == 0 || !group.snapshot.has_members);
+                    if is_undisturbed && !matches!(outcome, CommitOutcome::RequestLost) {
                         let topic = group.topic(TOPIC);
                         prop_assert_eq!(&topic.local, &topic.source);
                     }
@@ -315,7 +315,7 @@ proptest! {
                 }
             }
         }
-        group.look.has_members = false;
+        group.snapshot.has_members = false;
         group.round();
         group.topic(TOPIC).source.values_mut().for_each(|source| *source = commit(100));
         prop_assert_eq!(group.round(), 100);

@@ -40,7 +40,7 @@ pub enum Target<'a> {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Carried {
+pub struct MirrorConfigs {
     /// All overrides that follow the source.
     pub followed: Overrides,
     /// Only for a new mirror.
@@ -97,7 +97,7 @@ impl ConfigRules {
     }
 
     /// The omission of an unknown config lacks its value, which may be a secret.
-    pub fn carry(&self, topic: &str, source: &[SourceConfig], target: Target<'_>) -> Carried {
+    pub fn carry(&self, topic: &str, source: &[SourceConfig], target: Target<'_>) -> MirrorConfigs {
         let none = Overrides::new();
         let existing = match target {
             Target::Existing(overrides) => overrides,
@@ -142,7 +142,7 @@ impl ConfigRules {
                 omit(&config.name, reason);
             }
         }
-        Carried {
+        MirrorConfigs {
             followed,
             local,
             omissions,

@@ -6,10 +6,10 @@ mod empty;
 mod verdict;
 
 pub use backoff::AdoptionBackoff;
-pub use configs::{Carried, ConfigRules, SourceConfig, Target};
-pub use empty::{Content, judge_empty};
+pub use configs::{ConfigRules, MirrorConfigs, SourceConfig, Target};
+pub use empty::{TopicContent, judge_empty};
 pub use verdict::{
-    Shape, Taken, Verdict, judge, judge_taken, name_collides, replication_factor, source_deleted,
+    NameConflict, TopicFacts, Verdict, judge, judge_taken, name_collides, replication_factor, source_deleted,
 };
 
 /// The topic of the schema registry.

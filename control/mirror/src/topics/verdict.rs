@@ -1,4 +1,4 @@
-//! What a link does with one topic of the source, given the local topic with the same name.
+//! Decides how a link treats one topic of the source, given the local topic with the same name.
 
 use config::{MirrorLink, MirrorPhase, MirrorTopic};
 use uuid::Uuid;
@@ -8,11 +8,11 @@ use crate::{Problem, ProblemKind};
 
 /// A topic in either cluster.
 #[derive(Clone, Debug)]
-pub struct Shape {
+pub struct TopicFacts {
     /// Nil if the cluster has no topic ids.
     pub id: Uuid,
     pub partition_count: usize,
-    /// Of the source's topic, only [`judge_taken`] reads it.
+    /// Only [`judge_taken`] reads the mark of the source's topic.
     pub mark: Option<MirrorTopic>,
 }
 
@@ -31,7 +31,7 @@ pub enum Verdict {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Taken {
+pub enum NameConflict {
     /// The source's topic is a mirror of the local one. Copying it back would be a loop.
     Ignore,
     /// The local topic becomes the mirror, and keeps its records.
@@ -44,8 +44,8 @@ pub fn judge(
     link: &MirrorLink,
     name: &str,
     is_selected: bool,
-    source: &Shape,
-    local: Option<&Shape>,
+    source: &TopicFacts,
+    local: Option<&TopicFacts>,
 ) -> Verdict {
     let Some(local) = local else {
         return match (is_selected, link.is_closed) {
@@ -84,7 +84,12 @@ pub fn judge(
 }
 
 /// Decides about a local topic that has the name of a source's topic, and is no mirror of this link.
-pub fn judge_taken(link: &MirrorLink, name: &str, source: &Shape, local: &Shape) -> Result<Taken, Problem> {
+pub fn judge_taken(
+    link: &MirrorLink,
+    name: &str,
+    source: &TopicFacts,
+    local: &TopicFacts,
+) -> Result<NameConflict, Problem> {
     let taken = |cause: &str, remedy: &str| Err(Problem::new(ProblemKind::NameTaken, cause, remedy));
     let exclude = "leave the topic out of the link with --exclude";
     let delete_or_exclude =
@@ -95,7 +100,7 @@ pub fn judge_taken(link: &MirrorLink, name: &str, source: &Shape, local: &Shape)
         .filter(|mark| mark.source_topic_id == local.id);
     let source_promoted_in = match copy_of_local.map(|mark| mark.phase) {
         Some(MirrorPhase::Promoted { leader_epoch, .. }) => Some(leader_epoch),
-        Some(_) => return Ok(Taken::Ignore),
+        Some(_) => return Ok(NameConflict::Ignore),
         None => None,
     };
     if let Some(mark) = &local.mark {
@@ -127,7 +132,7 @@ pub fn judge_taken(link: &MirrorLink, name: &str, source: &Shape, local: &Shape)
                 local.partition_count
             ),
         ),
-        Some(_) if link.is_failback => Ok(Taken::Adopt),
+        Some(_) if link.is_failback => Ok(NameConflict::Adopt),
         Some(_) => taken(
             "The source has promoted its mirror of the local topic.",
             "Create the link with --failback. The local topic then becomes read-only, and only the missing records are copied.",
@@ -210,15 +215,15 @@ mod tests {
         }
     }
 
-    fn plain(id: Uuid, partition_count: usize) -> Shape {
-        Shape {
+    fn plain(id: Uuid, partition_count: usize) -> TopicFacts {
+        TopicFacts {
             id,
             partition_count,
             mark: None,
         }
     }
 
-    fn marked(id: Uuid, link_id: Uuid, source_topic_id: Uuid, phase: MirrorPhase) -> Shape {
+    fn marked(id: Uuid, link_id: Uuid, source_topic_id: Uuid, phase: MirrorPhase) -> TopicFacts {
         let mark = MirrorTopic {
             link: "old".to_owned(),
             link_id,
@@ -229,7 +234,7 @@ mod tests {
             is_in_rollback: false,
             own_producer_ids_below: ProducerId(0),
         };
-        Shape {
+        TopicFacts {
             mark: Some(mark),
             ..plain(id, 3)
         }
@@ -263,7 +268,7 @@ mod tests {
     /// Breaks in production: the source's retention reaches a topic that takes writes here, and deletes its records.
     #[test]
     fn topics_that_do_not_copy_for_this_link_never_follow() {
-        let verdict = |local: Shape| judge(&link(), "t", true, &plain(SOURCE, 3), Some(&local));
+        let verdict = |local: TopicFacts| judge(&link(), "t", true, &plain(SOURCE, 3), Some(&local));
         assert_eq!(verdict(marked(LOCAL, LINK, SOURCE, promoted(9))), Verdict::Ignore);
         assert_eq!(
             verdict(marked(LOCAL, LINK, SOURCE, MirrorPhase::FailingOver)),
@@ -276,7 +281,7 @@ mod tests {
     /// Breaks in production: a mirror gets the configs of another topic, or stops because its source was upgraded.
     #[test]
     fn a_replaced_source_is_recognised_with_and_without_ids() {
-        let is_replaced = |marked_id: Uuid, source: Shape| {
+        let is_replaced = |marked_id: Uuid, source: TopicFacts| {
             let mirror = marked(LOCAL, LINK, marked_id, MirrorPhase::Copying);
             matches!(
                 judge(&link(), "t", true, &source, Some(&mirror)),
@@ -295,11 +300,17 @@ mod tests {
     fn only_the_origin_of_a_promoted_mirror_is_adopted() {
         let local = plain(LOCAL, 3);
         let moved = marked(SOURCE, OTHER, LOCAL, promoted(1001));
-        assert_eq!(judge_taken(&failback(), "t", &moved, &local), Ok(Taken::Adopt));
+        assert_eq!(
+            judge_taken(&failback(), "t", &moved, &local),
+            Ok(NameConflict::Adopt)
+        );
         let refusal = judge_taken(&link(), "t", &moved, &local).unwrap_err();
         assert!(refusal.remedy.contains("--failback"));
         let copying = marked(SOURCE, OTHER, LOCAL, MirrorPhase::Copying);
-        assert_eq!(judge_taken(&link(), "t", &copying, &local), Ok(Taken::Ignore));
+        assert_eq!(
+            judge_taken(&link(), "t", &copying, &local),
+            Ok(NameConflict::Ignore)
+        );
         for unrelated in [plain(SOURCE, 3), marked(SOURCE, OTHER, OTHER, promoted(1001))] {
             let refusal = judge_taken(&failback(), "t", &unrelated, &local).unwrap_err();
             assert!(refusal.kind == ProblemKind::NameTaken && !refusal.remedy.contains("--failback"));
@@ -312,7 +323,7 @@ mod tests {
     fn of_two_promoted_topics_only_the_earlier_one_is_adopted() {
         let source = marked(SOURCE, OTHER, LOCAL, promoted(2002));
         let taken = |phase| judge_taken(&failback(), "t", &source, &marked(LOCAL, OTHER, SOURCE, phase));
-        assert_eq!(taken(promoted(1001)), Ok(Taken::Adopt));
+        assert_eq!(taken(promoted(1001)), Ok(NameConflict::Adopt));
         assert!(taken(promoted(3003)).is_err());
         assert!(taken(MirrorPhase::Copying).is_err());
     }

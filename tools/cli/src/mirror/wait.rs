@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use client::{AskError, Cluster};
 use mirror::LinkStatus;
-use operations::mirror::{Progress, Transition, findings, obstacle};
+use operations::mirror::{Progress, Transition, blocker, findings};
 use operations::{Error, listed};
 use reactor::Instant;
 
@@ -26,7 +26,7 @@ pub async fn until_writable(
     timeout: Option<Duration>,
     afterwards: &str,
 ) -> Result<LinkStatus, CliError> {
-    let waiting = follow(cluster, transition, Notes::new(afterwards));
+    let waiting = follow(cluster, transition, WaitMessages::new(afterwards));
     let Some(timeout) = timeout else {
         return waiting.await;
     };
@@ -40,7 +40,7 @@ pub async fn until_writable(
 async fn follow(
     cluster: &Cluster,
     transition: &Transition,
-    mut notes: Notes<'_>,
+    mut notes: WaitMessages<'_>,
 ) -> Result<LinkStatus, CliError> {
     let (request, began) = (transition.status(), reactor::now());
     let mut cancelled_at: Option<Instant> = None;
@@ -65,8 +65,8 @@ async fn follow(
                     }
                 }
                 Progress::Waiting => {
-                    if let Some(obstacle) = obstacle(&status) {
-                        return Err(failure(format!("{obstacle} Meanwhile {}", notes.afterwards)));
+                    if let Some(blocker) = blocker(&status) {
+                        return Err(failure(format!("{blocker} Meanwhile {}", notes.afterwards)));
                     }
                     cancelled_at = None;
                     notes.tell(awaited(&status));
@@ -87,16 +87,16 @@ fn failure(text: String) -> CliError {
     Error::Mirror(text).into()
 }
 
-/// What standard error has been told.
-struct Notes<'a> {
+/// The messages that were last written to standard error.
+struct WaitMessages<'a> {
     afterwards: &'a str,
     last: Vec<String>,
     told_at: Option<Instant>,
 }
 
-impl<'a> Notes<'a> {
-    fn new(afterwards: &'a str) -> Notes<'a> {
-        Notes {
+impl<'a> WaitMessages<'a> {
+    fn new(afterwards: &'a str) -> WaitMessages<'a> {
+        WaitMessages {
             afterwards,
             last: Vec::new(),
             told_at: None,
@@ -145,7 +145,7 @@ mod tests {
     fn only_a_final_refusal_ends_the_wait() {
         let survives = |code: ErrorCode| {
             let error = refused("mirror", code.code(), None).unwrap_err();
-            on_reactor(async { Notes::new("it continues").survive(error).is_ok() }).unwrap()
+            on_reactor(async { WaitMessages::new("it continues").survive(error).is_ok() }).unwrap()
         };
         assert!(survives(ErrorCode::NotController) && survives(ErrorCode::RequestTimedOut));
         assert!(!survives(ErrorCode::ResourceNotFound) && !survives(ErrorCode::ClusterAuthorizationFailed));

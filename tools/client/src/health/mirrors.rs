@@ -1,4 +1,4 @@
-//! What the health of a cluster says about its mirrors.
+//! The mirrors' part of a cluster's health.
 //!
 //! Subjects hold no lag or offset. They would change all the time, and `cluster health --watch` prints each change.
 

@@ -1,4 +1,4 @@
-//! What an operator must know about a link: problems with their remedies, waits, losses and omissions.
+//! The findings about a link: problems with their remedies, waits, losses and omissions.
 //!
 //! Topics with the same finding share it, so that an outage of the source is one paragraph and not thousands.
 
@@ -77,7 +77,7 @@ pub fn of_link(status: &LinkStatus) -> Vec<Finding> {
     found
 }
 
-/// What keeps a promotion or a failover from ending.
+/// The reasons why a promotion or a failover has not ended.
 pub fn of_wait(status: &LinkStatus) -> Vec<Finding> {
     let topics = || status.topics.iter();
     let of_topics = topics().filter_map(|topic| Some((Some(topic.name.as_str()), topic.problem.as_ref()?)));
@@ -155,7 +155,7 @@ fn title_and_remedy(kind: ConcernKind) -> (&'static str, Option<&'static str>) {
     }
 }
 
-/// What a failover of the read-only topics in `status` would lose.
+/// The loss that a failover of the read-only topics in `status` would cause.
 pub fn loss(status: &LinkStatus) -> Finding {
     let mut mirrors = Vec::from_iter(status.topics.iter().filter(|topic| topic.phase.is_read_only()));
     mirrors.retain(|topic| topic.lag_records > 0 || topic.is_partial);
@@ -178,7 +178,7 @@ pub fn loss(status: &LinkStatus) -> Finding {
     loss
 }
 
-/// What the failovers of these topics have changed.
+/// The changes that the failovers of these topics have made.
 pub fn of_failover(topics: &[TopicStatus]) -> Vec<Finding> {
     let reports = || {
         topics

@@ -16,7 +16,7 @@ pub use ask::ask;
 pub use create::{Check, Create};
 pub use link::{Alter, Delete, Pause, Resume};
 pub use promotion::{
-    CancelPromotion, Failover, Progress, Promote, RehearsePromotion, Transition, obstacle, refusal,
+    CancelPromotion, Failover, Progress, Promote, RehearsePromotion, Transition, blocker, refusal,
 };
 pub use settings::{Source, parse_config_name, parse_source, parse_throttle};
 pub use status::{Status, read_only_topics};

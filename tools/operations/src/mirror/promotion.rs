@@ -154,7 +154,7 @@ impl Transition {
         Transition { topics, ..self }
     }
 
-    /// What the user must confirm, unless all is writable already. A whole link may have topics that the user may not describe.
+    /// The change that the user must confirm, unless all is writable already. A whole link may have topics that the user may not describe.
     fn subject(&self, status: &LinkStatus) -> Option<String> {
         match self.named.is_empty() {
             true => (status.state != State::Promoted).then(|| format!("all topics of link {}", self.link)),
@@ -197,11 +197,11 @@ impl Transition {
 
 /// Why a promotion of the topics in `status` cannot begin.
 pub fn refusal(status: &LinkStatus) -> Option<String> {
-    mirror::promotion::refusal(&status.link).or_else(|| obstacle(status))
+    mirror::promotion::refusal(&status.link).or_else(|| blocker(status))
 }
 
 /// Why a promotion of the topics in `status` would never end without an operator.
-pub fn obstacle(status: &LinkStatus) -> Option<String> {
+pub fn blocker(status: &LinkStatus) -> Option<String> {
     let is_final = |problem: &&Problem| match problem.kind {
         ProblemKind::Diverged | ProblemKind::Gap if status.link.follows_truncation => {
             problem.lacks_common_end
@@ -282,22 +282,22 @@ mod tests {
         assert_eq!(refusal(&status), None);
         status.link.is_paused = true;
         assert!(refusal(&status).unwrap().contains("`ringlog mirror resume old`"));
-        assert_eq!(obstacle(&status), None);
+        assert_eq!(blocker(&status), None);
     }
 
     /// Breaks in production: the command waits forever for a diverged topic, or gives up while the source restarts.
     #[test]
-    fn only_a_stop_that_needs_an_operator_is_an_obstacle() {
+    fn only_a_stop_that_needs_an_operator_is_a_blocker() {
         let mut status = link(vec![stopped("a", ProblemKind::Unreachable), topic("b")]);
-        assert_eq!(obstacle(&status), None);
+        assert_eq!(blocker(&status), None);
         status.topics.push(stopped("c", ProblemKind::Diverged));
         assert_eq!(
-            obstacle(&status).as_deref(),
+            blocker(&status).as_deref(),
             Some("topic c cannot be promoted. c: Diverged. Mend it.")
         );
         status.link.follows_truncation = true;
-        assert_eq!(obstacle(&status), None);
+        assert_eq!(blocker(&status), None);
         status.topics[2].problem.as_mut().unwrap().lacks_common_end = true;
-        assert!(obstacle(&status).is_some());
+        assert!(blocker(&status).is_some());
     }
 }

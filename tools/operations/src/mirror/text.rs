@@ -126,7 +126,7 @@ pub fn settings(link: &MirrorLink) -> Vec<String> {
     settings.into_iter().flatten().collect()
 }
 
-/// What a link would copy.
+/// A summary of the data that a link would copy.
 pub fn carried(report: &CheckReport) -> String {
     let partition_count = report
         .topics

@@ -16,14 +16,14 @@ use shard::Router;
 use types::{AclOperation, ErrorCode, LeanCollect, PatternType, PermissionType, ResourceType};
 
 use super::rejection::rejected;
-use super::survey::selection;
+use super::source_topics::selection;
 use super::{AccessOutcome, quotas};
 use crate::mirror::{groups, local};
 
 /// The ACLs that a link copies.
 pub(super) struct SourceAcls {
     pub bindings: Vec<AclBinding>,
-    /// Those among them that also apply to topics that the link does not select.
+    /// The selected ACLs that also apply to topics that the link does not select.
     pub beyond_selection: Vec<AclBinding>,
 }
 

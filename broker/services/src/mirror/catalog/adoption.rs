@@ -9,7 +9,7 @@ use client::Cluster;
 use config::MirrorLink;
 use metadata::controller::{MirrorChange, fenced_topics, mirror_fence, mirror_mark};
 use metadata::image::ClusterImage;
-use mirror::topics::Content;
+use mirror::topics::TopicContent;
 use mirror::{Detail, MirrorRequest, MirrorResponse};
 use node::Node;
 use reactor::join_all;
@@ -49,7 +49,7 @@ pub(super) async fn fence(
         .zip(found)
         .filter_map(|(mut change, (content, fence))| {
             change.topic.adopts = Some(fence?);
-            (content == Content::Empty).then_some(change)
+            (content == TopicContent::Empty).then_some(change)
         });
     proven.collect()
 }
@@ -70,8 +70,8 @@ pub(super) async fn inspect(
     node: &Arc<Node>,
     link: &MirrorLink,
     names: &[&str],
-) -> Vec<(Content, Option<Uuid>)> {
-    let mut found = vec![(Content::Unknown, None); names.len()];
+) -> Vec<(TopicContent, Option<Uuid>)> {
+    let mut found = vec![(TopicContent::Unknown, None); names.len()];
     if names.is_empty() {
         return found;
     }
@@ -92,7 +92,7 @@ pub(super) async fn inspect(
         found = names.iter().map(judge).collect();
         let pairs = names.iter().zip(&found);
         unknown = pairs
-            .filter_map(|(name, (content, _))| (*content == Content::Unknown).then_some(*name))
+            .filter_map(|(name, (content, _))| (*content == TopicContent::Unknown).then_some(*name))
             .collect();
         if unknown.is_empty() || reactor::now() >= deadline {
             break;
@@ -102,15 +102,15 @@ pub(super) async fn inspect(
     found
 }
 
-fn content(image: &ClusterImage, link: &MirrorLink, name: &str, ends: &Ends) -> Content {
+fn content(image: &ClusterImage, link: &MirrorLink, name: &str, ends: &Ends) -> TopicContent {
     // Another pass has just adopted the topic, so its records are the source's.
     if mirror_mark(image, name).is_some_and(|mark| !link.id.is_nil() && mark.link_id == link.id) {
-        return Content::Empty;
+        return TopicContent::Empty;
     }
     let Some(topic) = image.topic_by_name(name) else {
-        return Content::Unknown;
+        return TopicContent::Unknown;
     };
-    Content::of(topic.partitions.iter().map(|(index, partition)| {
+    TopicContent::of(topic.partitions.iter().map(|(index, partition)| {
         let end = ends.get(&(topic.id, *index, partition.leader_epoch));
         (end.copied(), partition.isr.len() == partition.replicas.len())
     }))

@@ -20,7 +20,7 @@ use types::{LeanCollect, LeanSort};
 use super::access::read_acls;
 use super::plan::{Change, Plan, with_view};
 use super::sizes::{LocalState, Sizes};
-use super::survey::survey;
+use super::source_topics::list_source_topics;
 use super::{AccessOutcome, ConfigRefresh, SourceTopics, leftovers, probe, quotas, sample};
 use crate::mirror::local;
 
@@ -38,7 +38,7 @@ pub async fn check(
     source: &Cluster,
 ) -> Result<CheckReport, Problem> {
     let deadline = reactor::now() + QUESTIONS_TIMEOUT;
-    let topics = until(deadline, survey(source, link)).await;
+    let topics = until(deadline, list_source_topics(source, link)).await;
     let topics = topics.unwrap_or_else(|| Err(too_slow("topics")))?;
     let stopping = || {
         Problem::new(

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use client::Cluster;
 use futures_util::future::join3;
 use metadata::image::ClusterImage;
-use mirror::Leftovers;
+use mirror::UncopiedState;
 use reactor::Instant;
 use types::{ErrorCode, LeanCollect};
 
@@ -13,7 +13,7 @@ use super::check::until;
 use super::plan::source_config;
 
 /// A fact stays unknown if the source rejects its request, or does not answer before the deadline.
-pub(super) async fn find(source: &Cluster, image: &ClusterImage, deadline: Instant) -> Leftovers {
+pub(super) async fn find(source: &Cluster, image: &ClusterImage, deadline: Instant) -> UncopiedState {
     let (configs, users, transactions) = join3(
         until(deadline, source.configs_of_any_broker()),
         until(deadline, source.scram_users(None)),
@@ -24,7 +24,7 @@ pub(super) async fn find(source: &Cluster, image: &ClusterImage, deadline: Insta
         .scram_credentials()
         .map(|user| user.name.as_str())
         .lean_collect();
-    let mut leftovers = Leftovers {
+    let mut leftovers = UncopiedState {
         // Kafka denies broker configs with an error, so an empty list comes from a source that has no such configs to show.
         broker_configs: configs
             .and_then(Result::ok)
@@ -43,7 +43,7 @@ pub(super) async fn find(source: &Cluster, image: &ClusterImage, deadline: Insta
             ids.map(|one| (one.transactional_id, one.state == "Ongoing"))
                 .collect()
         }),
-        ..Leftovers::default()
+        ..UncopiedState::default()
     };
     leftovers.has_tokens = match leftovers.allows_tokens() {
         Some(false) => Some(false),

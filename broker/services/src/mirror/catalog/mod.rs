@@ -14,7 +14,7 @@ mod rehearsal;
 mod rejection;
 mod sample;
 mod sizes;
-mod survey;
+mod source_topics;
 mod topics;
 
 pub use access::sync_access;
@@ -22,5 +22,5 @@ pub use adoption::lift_fences;
 pub use check::check;
 pub use outcome::{AccessOutcome, TopicsOutcome};
 pub use rehearsal::rehearse;
-pub use survey::{SourceTopics, survey};
+pub use source_topics::{SourceTopics, list_source_topics};
 pub use topics::{ConfigRefresh, sync_topics};

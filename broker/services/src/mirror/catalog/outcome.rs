@@ -1,4 +1,4 @@
-//! What a pass over the source's catalog has found.
+//! The results of a pass over the source's catalog.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,12 +22,12 @@ pub struct TopicsOutcome {
     pub has_lost_source: bool,
     pub(super) problems: Vec<TopicProblem>,
     /// By topic. `None`: this pass has not read the topic's configs.
-    pub(super) findings: BTreeMap<String, Option<Findings>>,
+    pub(super) findings: BTreeMap<String, Option<ConfigFindings>>,
 }
 
 /// The problem and the omissions of one topic. A pass finds them only if it reads the topic's configs.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Findings {
+pub(super) struct ConfigFindings {
     pub problem: Option<Problem>,
     pub omissions: Vec<Omission>,
 }
@@ -105,7 +105,7 @@ impl TopicsOutcome {
         self.fail(None, problem_of(error));
     }
 
-    pub(super) fn findings_of(&mut self, topic: &str) -> &mut Findings {
+    pub(super) fn findings_of(&mut self, topic: &str) -> &mut ConfigFindings {
         let findings = self.findings.entry(topic.to_owned()).or_default();
         findings.get_or_insert_default()
     }

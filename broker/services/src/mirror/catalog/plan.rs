@@ -12,7 +12,9 @@ use config::{
 use futures_util::{StreamExt, stream};
 use metadata::controller::{SYNC_PARTITIONS_MAX, SourceTopic, mirror_fence, mirror_mark, mirror_topics};
 use metadata::image::{ClusterImage, ConfigResource, ResourceKind};
-use mirror::topics::{self as rules, ConfigRules, SCHEMAS, Shape, SourceConfig, Taken, Target, Verdict};
+use mirror::topics::{
+    self as rules, ConfigRules, NameConflict, SCHEMAS, SourceConfig, Target, TopicFacts, Verdict,
+};
 use mirror::{Omission, Problem, ProblemKind};
 use node::Node;
 use shard::Router;
@@ -41,7 +43,7 @@ pub(super) struct Plan<'a> {
     wanted: Vec<&'a Topic>,
     /// The topics whose name another local topic has.
     taken: Vec<&'a Topic>,
-    /// Those among them that have this problem unless the local topic is empty.
+    /// The topics with a taken name that have this problem unless the local topic is empty.
     contested: Vec<(&'a Topic, Problem)>,
     /// The local topics that were found empty. They need a fence before their change.
     pub empty: BTreeSet<String>,
@@ -81,11 +83,11 @@ impl<'a> Plan<'a> {
             is_promoting: link.is_closed
                 && mirror_topics(image, &link.name).any(|(_, mark)| mark.phase == MirrorPhase::Promoting),
         };
-        let obstacle = obstacle(node, image, link);
+        let blocker = blocker(node, image, link);
         for topic in topics.all() {
             let (name, local) = (topic.name.as_str(), plan.local(&topic.name));
             let is_selected = topics.selection.has_topic(name);
-            let verdict = rules::judge(link, name, is_selected, &shape(topic, None), local.as_ref());
+            let verdict = rules::judge(link, name, is_selected, &topic_facts(topic, None), local.as_ref());
             if matches!(verdict, Verdict::Create | Verdict::TooLate | Verdict::Taken) {
                 plan.outcome.unmirrored.insert(name.to_owned());
             }
@@ -97,7 +99,7 @@ impl<'a> Plan<'a> {
                     );
                 }
                 Verdict::Ignore => {}
-                Verdict::Create => match (&obstacle, image.colliding_topic(name)) {
+                Verdict::Create => match (&blocker, image.colliding_topic(name)) {
                     (Some(problem), _) => plan.outcome.fail(None, problem.clone()),
                     (None, Some(other)) => plan.outcome.fail(Some(name), rules::name_collides(other)),
                     (None, None) => plan.wanted.push(topic),
@@ -224,10 +226,10 @@ impl<'a> Plan<'a> {
         let Some(local) = self.local(&topic.name) else {
             return;
         };
-        match rules::judge_taken(self.link, &topic.name, &shape(topic, mark), &local) {
-            Ok(Taken::Ignore) => _ = self.outcome.unmirrored.remove(&topic.name),
+        match rules::judge_taken(self.link, &topic.name, &topic_facts(topic, mark), &local) {
+            Ok(NameConflict::Ignore) => _ = self.outcome.unmirrored.remove(&topic.name),
             _ if self.link.is_closed => self.leave_behind(&topic.name),
-            Ok(Taken::Adopt) => self.wanted.push(topic),
+            Ok(NameConflict::Adopt) => self.wanted.push(topic),
             Err(problem) if local.mark.is_none() => self.contested.push((topic, problem)),
             Err(problem) => self.outcome.fail(Some(topic.name.as_str()), problem),
         }
@@ -280,7 +282,7 @@ impl<'a> Plan<'a> {
     }
 
     /// The change without configs.
-    fn change(&mut self, topic: &Topic, local: Option<&Shape>) -> Change {
+    fn change(&mut self, topic: &Topic, local: Option<&TopicFacts>) -> Change {
         let present_count = local.map_or(0, |local| local.partition_count);
         let missing_count = topic.partitions.len().saturating_sub(present_count);
         self.outcome.is_complete &= missing_count <= GROWTH_MAX;
@@ -307,7 +309,7 @@ impl<'a> Plan<'a> {
 
     /// Whether the source's epochs have come near the mirror's, or an upgrade has given its topic an id. The copier sees only the
     /// epochs of batches, but the offsets of groups carry later ones.
-    fn is_outdated(&self, source: &SourceTopic, local: Option<&Shape>) -> bool {
+    fn is_outdated(&self, source: &SourceTopic, local: Option<&TopicFacts>) -> bool {
         let mark = local.and_then(|local| local.mark.as_ref());
         let gains_id =
             mark.is_some_and(|mark| mark.source_topic_id.is_nil()) && !source.source_topic_id.is_nil();
@@ -321,9 +323,9 @@ impl<'a> Plan<'a> {
             })
     }
 
-    fn local(&self, name: &str) -> Option<Shape> {
+    fn local(&self, name: &str) -> Option<TopicFacts> {
         let topic = self.image.topic_by_name(name)?;
-        Some(Shape {
+        Some(TopicFacts {
             id: topic.id,
             partition_count: topic.partition_count(),
             // A fenced topic is not a mirror yet.
@@ -359,8 +361,8 @@ fn is_tiered(config: &SourceConfig) -> bool {
     config.name == REMOTE_STORAGE_ENABLE && config.value.as_deref() == Some("true")
 }
 
-fn shape(topic: &Topic, mark: Option<MirrorTopic>) -> Shape {
-    Shape {
+fn topic_facts(topic: &Topic, mark: Option<MirrorTopic>) -> TopicFacts {
+    TopicFacts {
         id: topic.id,
         partition_count: topic.partitions.len(),
         mark,
@@ -372,7 +374,7 @@ fn replica_counts(topic: &Topic) -> impl Iterator<Item = usize> {
 }
 
 /// A setting of the link that keeps it from creating any mirror.
-fn obstacle(node: &Node, image: &ClusterImage, link: &MirrorLink) -> Option<Problem> {
+fn blocker(node: &Node, image: &ClusterImage, link: &MirrorLink) -> Option<Problem> {
     if link.is_tiered && node.config.remote.is_none() {
         return Some(Problem::new(
             ProblemKind::Other,

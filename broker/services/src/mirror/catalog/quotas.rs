@@ -1,4 +1,4 @@
-//! Copies the source's client quotas, in the steps of [`QuotaPlan`].
+//! Copies the source's client quotas, in the steps of [`SettingsPlan`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -8,7 +8,7 @@ use config::MirrorLink;
 use metadata::client_quota::{CONNECTION_CREATION_RATE, QuotaKey};
 use metadata::controller::{AlterClientQuotas, ApiError, QuotaAlteration, Request, Response, mirror_notes};
 use metadata::image::ClusterImage;
-use mirror::access::{QUOTA_NOTES, QuotaId, QuotaPlan, Quotas};
+use mirror::access::{QUOTA_NOTES, Quotas, SettingId, SettingsPlan};
 use mirror::{Omission, listed};
 use shard::Router;
 use types::{ErrorCode, LeanCollect, LeanSort};
@@ -60,7 +60,7 @@ pub(super) async fn read(source: &Cluster, link: &MirrorLink, outcome: &mut Acce
     };
     let (mut known, mut unknown) = (Quotas::new(), Vec::new());
     for quota in all {
-        let id = QuotaId {
+        let id = SettingId {
             entity: quota.entity,
             key: quota.key,
         };
@@ -82,10 +82,11 @@ pub(super) fn plan(
     link: &MirrorLink,
     wanted: &Quotas,
     omissions: &mut Vec<Omission>,
-) -> QuotaPlan {
+) -> SettingsPlan {
     let notes = mirror_notes(image, &link.name, QUOTA_NOTES);
-    let noted = notes.filter_map(|(key, value)| Some((QuotaId::from_note(key)?, value.parse::<f64>().ok()?)));
-    let plan = QuotaPlan::new(wanted, &present(image), &noted.lean_collect());
+    let noted =
+        notes.filter_map(|(key, value)| Some((SettingId::from_note(key)?, value.parse::<f64>().ok()?)));
+    let plan = SettingsPlan::new(wanted, &present(image), &noted.lean_collect());
     let reason = "Another value was set here, and the link never overwrites it. After `ringlog quota remove`, the source's value follows.";
     omissions.extend(omission(&plan.conflicts, reason));
     plan
@@ -95,7 +96,7 @@ pub(super) fn present(image: &ClusterImage) -> Quotas {
     let present = image.client_quota_records().map(|quota| {
         let parts = quota.entity.iter();
         let parts = parts.map(|part| (part.entity_type.clone(), part.entity_name.clone()));
-        let id = QuotaId {
+        let id = SettingId {
             entity: parts.lean_collect(),
             key: quota.key.clone(),
         };
@@ -107,11 +108,11 @@ pub(super) fn present(image: &ClusterImage) -> Quotas {
 async fn apply(
     main: &Rc<Router>,
     link: &MirrorLink,
-    mut plan: QuotaPlan,
+    mut plan: SettingsPlan,
     omissions: &mut Vec<Omission>,
 ) -> Result<(), ApiError> {
     note(main, link, &plan.claims).await?;
-    let mut refusals: BTreeMap<String, Vec<QuotaId>> = BTreeMap::new();
+    let mut refusals: BTreeMap<String, Vec<SettingId>> = BTreeMap::new();
     // A request may name an entity only once.
     plan.changes.lean_sort_by(|one, other| one.0.cmp(&other.0));
     for changes in plan.changes.chunks(CHANGES_PER_REQUEST) {
@@ -134,7 +135,7 @@ async fn apply(
             }
         }
     }
-    let refused: BTreeSet<&QuotaId> = refusals.values().flatten().lean_collect();
+    let refused: BTreeSet<&SettingId> = refusals.values().flatten().lean_collect();
     plan.notes.retain(|(id, _)| !refused.contains(id));
     for (why, ids) in &refusals {
         omissions.extend(omission(ids, &format!("This cluster rejects them: {why}.")));
@@ -145,7 +146,7 @@ async fn apply(
 async fn note(
     main: &Rc<Router>,
     link: &MirrorLink,
-    notes: &[(QuotaId, Option<f64>)],
+    notes: &[(SettingId, Option<f64>)],
 ) -> Result<(), ApiError> {
     let notes = notes
         .iter()
@@ -153,6 +154,6 @@ async fn note(
     local::set_notes(main, link, &Vec::from_iter(notes)).await
 }
 
-fn omission(ids: &[QuotaId], reason: &str) -> Option<Omission> {
+fn omission(ids: &[SettingId], reason: &str) -> Option<Omission> {
     (!ids.is_empty()).then(|| Omission::of_link(format!("the quotas {}", listed(ids)), reason))
 }

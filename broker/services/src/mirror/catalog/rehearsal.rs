@@ -21,9 +21,9 @@ use super::check::{QUESTIONS_TIMEOUT, RESPONSE_BYTES_MAX, too_slow, until};
 use super::plan::{Plan, with_view};
 use super::{ConfigRefresh, SourceTopics, leftovers};
 use crate::mirror::host::Host;
+use crate::mirror::link_task::source_ends::{self, Isolation};
 use crate::mirror::source::problem_of;
-use crate::mirror::status::{self, Rounds};
-use crate::mirror::upkeep::source_ends::{self, Isolation};
+use crate::mirror::status::{self, RoundStart};
 
 /// Only this many groups are in memory with their offsets.
 const GROUPS_PER_READ: usize = 200;
@@ -54,7 +54,7 @@ pub async fn rehearse(host: &Host, image: &ClusterImage, link: &MirrorLink, name
         blockers: Vec::from_iter(refusal(link).map(|reason| Other.of(&link.name, reason))),
         warnings: Vec::new(),
     };
-    let parts = match in_time(deadline, "topics", host.survey(link)).await {
+    let parts = match in_time(deadline, "topics", host.list_source_topics(link)).await {
         Ok((source, topics)) => {
             let scope = Scope {
                 host,
@@ -87,7 +87,7 @@ pub async fn rehearse(host: &Host, image: &ClusterImage, link: &MirrorLink, name
         }
     }
     // Only the rounds find out what this cluster rejects. A promotion waits for the offsets of a group, but not for an ACL.
-    let problems = status::ask_controller(host, link, Rounds::AsPlanned)
+    let problems = status::ask_controller(host, link, RoundStart::AsPlanned)
         .await
         .problems;
     for problem in problems
@@ -250,7 +250,7 @@ impl Scope<'_> {
         Ok(report)
     }
 
-    /// What clients need here besides records and offsets.
+    /// Checks the needs of clients in this cluster, besides records and offsets.
     async fn clients(&self, deadline: Instant) -> Rehearsal {
         let left = leftovers::find(&self.connect(), self.image, deadline).await;
         let (link, mut warnings) = (&self.link.name, Vec::new());

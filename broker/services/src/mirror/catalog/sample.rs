@@ -29,7 +29,7 @@ const MAX_WAIT: Duration = Duration::from_millis(500);
 pub(super) type Ranges = BTreeMap<(String, i32), Range<i64>>;
 
 #[derive(Default)]
-pub(super) struct Reading {
+pub(super) struct SampleOutcome {
     pub sample: RecordSample,
     /// By topic.
     pub problems: BTreeMap<String, Problem>,
@@ -39,7 +39,7 @@ pub(super) struct Reading {
 }
 
 /// The part of a partition that has not been read yet.
-struct Unread<'a> {
+struct UnreadRange<'a> {
     topic: &'a str,
     partition: i32,
     offsets: Range<i64>,
@@ -73,13 +73,13 @@ pub(super) async fn read(
     topics: &[&Topic],
     ranges: &Ranges,
     limit: Option<u64>,
-) -> Reading {
-    let mut by_leader: BTreeMap<i32, Vec<Unread<'_>>> = BTreeMap::new();
+) -> SampleOutcome {
+    let mut by_leader: BTreeMap<i32, Vec<UnreadRange<'_>>> = BTreeMap::new();
     for topic in topics {
         for partition in &topic.partitions {
             let offsets = ranges.get(&(topic.name.clone(), partition.index));
             if let Some(offsets) = offsets.filter(|offsets| !offsets.is_empty()) {
-                by_leader.entry(partition.leader).or_default().push(Unread {
+                by_leader.entry(partition.leader).or_default().push(UnreadRange {
                     topic: &topic.name,
                     partition: partition.index,
                     offsets: offsets.clone(),
@@ -88,7 +88,7 @@ pub(super) async fn read(
         }
     }
     let budget_bytes = limit.unwrap_or(u64::MAX).min(READ_BYTES_MAX) / by_leader.len().max(1) as u64;
-    let (reading, began) = (RefCell::new(Reading::default()), reactor::now());
+    let (reading, began) = (RefCell::new(SampleOutcome::default()), reactor::now());
     let reads = by_leader.into_iter().map(|(leader, mut unread)| {
         // Each topic gets its turn before any gets a second one.
         unread.lean_sort_by_key(|unread| unread.partition);
@@ -107,9 +107,9 @@ pub(super) async fn read(
 async fn read_leader(
     source: &Cluster,
     leader: i32,
-    mut queue: VecDeque<Unread<'_>>,
+    mut queue: VecDeque<UnreadRange<'_>>,
     mut left_bytes: u64,
-    reading: &RefCell<Reading>,
+    reading: &RefCell<SampleOutcome>,
 ) {
     while left_bytes > 0 && !queue.is_empty() {
         let request_bytes = left_bytes.min(REQUEST_BYTES_MAX);
@@ -117,7 +117,7 @@ async fn read_leader(
             .max(PARTITION_BYTES_MIN)
             .min(request_bytes);
         let count = queue.len().min((request_bytes / partition_bytes) as usize);
-        let asked: Vec<Unread<'_>> = queue.drain(..count).collect();
+        let asked: Vec<UnreadRange<'_>> = queue.drain(..count).collect();
         let wanted = asked.iter().map(|unread| Wanted {
             topic: unread.topic,
             position: Position {
@@ -155,9 +155,9 @@ async fn read_leader(
     }
 }
 
-impl Reading {
+impl SampleOutcome {
     /// Returns whether the partition has more to read.
-    fn advance(&mut self, unread: &mut Unread<'_>, fetched: &FetchedBatches) -> bool {
+    fn advance(&mut self, unread: &mut UnreadRange<'_>, fetched: &FetchedBatches) -> bool {
         let (partition, from) = (PartitionId(unread.partition), Offset(unread.offsets.start));
         let next = match &fetched.outcome {
             Ok(()) => self.sample.add(unread.topic, partition, from, &fetched.records),

@@ -95,7 +95,7 @@ pub async fn sync_topics(
     outcome
 }
 
-/// Drops the changes of topics that the source has replaced since the survey, because DescribeConfigs knows only names. Otherwise the
+/// Drops the changes of topics that the source has replaced since the listing, because DescribeConfigs knows only names. Otherwise the
 /// new topic's retention would delete the old topic's records here.
 async fn keep_same_topics(
     source: &Cluster,

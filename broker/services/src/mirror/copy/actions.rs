@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
 use mirror::Problem;
-use mirror::copy::{Action, Ask, MirrorLog, Response, problems, stop_problem};
+use mirror::copy::{Action, MirrorLog, Response, SourceRequest, problems, stop_problem};
 use shard::partition::Partition;
 use shard::replication::mirror::start_empty_at;
 use types::Offset;
@@ -16,7 +16,7 @@ use types::Offset;
 use super::append;
 use super::entry::Entry;
 use super::log::{self, OpenLog};
-use super::requests::{self, Wish};
+use super::requests::{self, ControllerChange};
 
 /// An operation on the log that must end before the rules can finish with a response.
 #[derive(Clone, Copy)]
@@ -69,7 +69,7 @@ async fn finish(
         match step {
             Step::OpenLog => log::read_last_timestamp(entry, &partition).await,
             Step::StartEmptyAt(start) => {
-                let started = start_empty_at(entry.shard(), &partition, entry.duty.epoch, start).await;
+                let started = start_empty_at(entry.shard(), &partition, entry.role.epoch, start).await;
                 started.map_err(|error| {
                     problems::local(&format!("cannot start its log at offset {start}: {error}"))
                 })?;
@@ -91,7 +91,7 @@ fn decide(
     partition: Option<&Rc<Partition>>,
 ) -> Option<Step> {
     if let Some(partition) = partition {
-        if !partition.copies_in(entry.duty.epoch) {
+        if !partition.copies_in(entry.role.epoch) {
             fail(entry, append::superseded());
             return None;
         }
@@ -130,16 +130,16 @@ fn execute_with(
             }
             (Action::StartEmptyAt(start), _) => step = Some(Step::StartEmptyAt(start)),
             (Action::FollowStart(start), Some(partition)) => {
-                partition.follow_source_start(entry.duty.epoch, start)
+                partition.follow_source_start(entry.role.epoch, start)
             }
             (Action::FollowStart(start), None) => reactor::spawn(follow_start(entry.clone(), start)).detach(),
-            (Action::RaiseEpochs(least), _) => requests::wish(entry, Wish::Epochs(least)),
+            (Action::RaiseEpochs(least), _) => requests::submit(entry, ControllerChange::Epochs(least)),
             (Action::Stop(stop), _) => {
                 let Problem { cause, remedy, .. } = stop_problem(stop);
                 tracing::warn!(link = %entry.link.settings.name, topic = %entry.topic, partition = entry.key.partition.0, %cause, %remedy,
                     "a mirror partition has stopped");
                 entry.assign(None);
-                requests::wish(entry, Wish::Stop(stop));
+                requests::submit(entry, ControllerChange::Stop(stop));
             }
             (Action::PauseUntil(until), _) => {
                 entry.assign(None);
@@ -148,7 +148,10 @@ fn execute_with(
         }
     }
     // A partition that waits for a lookup must join the session anew, or the source may never mention it again.
-    if !matches!(entry.with(|copy| copy.ask(i16::MAX)), Some(Ask::Fetch(_))) {
+    if !matches!(
+        entry.with(|copy| copy.ask(i16::MAX)),
+        Some(SourceRequest::Fetch(_))
+    ) {
         entry.begin_turn();
     }
     entry.touch();
@@ -160,7 +163,7 @@ async fn follow_start(entry: Rc<Entry>, start: Offset) {
     while !entry.is_retired() {
         let visit = entry.link.worker.visits.reserve(1).await;
         if let Ok(partition) = log::open(&entry).await {
-            return partition.follow_source_start(entry.duty.epoch, start);
+            return partition.follow_source_start(entry.role.epoch, start);
         }
         drop(visit);
         reactor::sleep(OPEN_AGAIN_AFTER).await;

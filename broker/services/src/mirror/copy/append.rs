@@ -55,7 +55,7 @@ fn append_batches(
         let offset = partition.log.end_offset();
         let first = Batch::split_first(&records).map(|(batch, _)| batch.size_bytes());
         let size_bytes = first.map_err(|error| problem_of(offset, error.into()))?;
-        let appended = partition.append_mirrored(entry.duty.epoch, records.split_to(size_bytes));
+        let appended = partition.append_mirrored(entry.role.epoch, records.split_to(size_bytes));
         appended
             .ok_or_else(superseded)?
             .map_err(|error| problem_of(offset, error))?;
@@ -120,10 +120,10 @@ pub(super) fn await_replicas(entry: &Rc<Entry>, partition: &Rc<Partition>, end: 
                 ))
             });
             entry
-                .obstacle
+                .blocker
                 .replace(is_full.then(problems::disk_full).or(too_few));
         }
-        entry.obstacle.take();
+        entry.blocker.take();
         drop(busy);
     })
     .detach();

@@ -19,8 +19,8 @@ use shard::{Shard, ShardId};
 use types::{LeanCollect, Offset};
 use uuid::Uuid;
 
-use super::progress::{self, Question};
-use super::roster::Roster;
+use super::led_mirrors::LedMirrors;
+use super::progress::{self, ProgressQuery};
 use super::summary::Summary;
 use super::worker::Worker;
 
@@ -45,7 +45,7 @@ struct Inbox {
     /// The last [`Shared::changed_at`] that the shard has taken.
     seen: Option<Offset>,
     /// One for each request of the admin API that is in flight.
-    questions: Vec<(Question, oneshot::Sender<Vec<PartitionProgress>>)>,
+    questions: Vec<(ProgressQuery, oneshot::Sender<Vec<PartitionProgress>>)>,
     waker: Option<Waker>,
 }
 
@@ -56,13 +56,13 @@ impl Copiers {
     /// Call it on each shard. Without a link, the tasks only wait.
     pub fn start(self: &Arc<Self>, shard: Rc<Shard>) {
         lock(&self.0).shards.entry(shard.id()).or_default();
-        let roster = Rc::new(Roster::new(Worker::new(shard, self.clone())));
-        roster.follow_configs();
-        reactor::spawn(serve_inbox(roster.clone())).detach();
+        let led_mirrors = Rc::new(LedMirrors::new(Worker::new(shard, self.clone())));
+        led_mirrors.follow_configs();
+        reactor::spawn(serve_inbox(led_mirrors.clone())).detach();
         reactor::spawn(async move {
             loop {
-                let keys = roster.worker.shard.replication.role_changes.next().await;
-                roster.follow_roles(&keys);
+                let keys = led_mirrors.worker.shard.replication.role_changes.next().await;
+                led_mirrors.follow_roles(&keys);
             }
         })
         .detach();
@@ -88,7 +88,7 @@ impl Copiers {
         topics: Option<&[Uuid]>,
         detail: Detail,
     ) -> Vec<PartitionProgress> {
-        let question = Question {
+        let question = ProgressQuery {
             link: link.to_owned(),
             topics: topics.map(|topics| topics.iter().copied().lean_collect()),
             detail,
@@ -160,20 +160,20 @@ fn has_same_configs(before: &ClusterImage, image: &ClusterImage) -> bool {
     are_kept && later.next().is_none()
 }
 
-async fn serve_inbox(roster: Rc<Roster>) {
-    let (shard, copiers) = (&roster.worker.shard, &roster.worker.copiers);
+async fn serve_inbox(led_mirrors: Rc<LedMirrors>) {
+    let (shard, copiers) = (&led_mirrors.worker.shard, &led_mirrors.worker.copiers);
     loop {
         let inbox = poll_fn(|cx| copiers.poll_inbox(shard.id(), cx)).await;
         if let Some(offset) = inbox.seen {
             while shard.image().position().offset < offset {
                 reactor::sleep(IMAGE_CHECK_EVERY).await;
             }
-            roster.follow_configs();
+            led_mirrors.follow_configs();
         }
         for (question, sender) in inbox.questions {
-            let roster = roster.clone();
+            let led_mirrors = led_mirrors.clone();
             reactor::spawn(async move {
-                let _asker_may_be_gone = sender.send(progress::answer(&roster, &question).await);
+                let _asker_may_be_gone = sender.send(progress::answer(&led_mirrors, &question).await);
             })
             .detach();
         }

@@ -7,19 +7,19 @@ use std::sync::Arc;
 use config::MirrorTopic;
 use metadata::controller::RecordedStop;
 use mirror::Problem;
-use mirror::copy::{Ask, PartitionCopy, Terms, stop_problem};
+use mirror::copy::{Leadership, PartitionCopy, SourceRequest, stop_problem};
 use reactor::Instant;
 use shard::Shard;
 use types::{LeaderEpoch, TopicIdPartition};
 
 use super::fetcher::Fetcher;
+use super::led_mirrors::Topic;
 use super::link::Link;
-use super::roster::Topic;
 use super::session::SourceKey;
 
-/// The leader's role in a mirror partition, as the image has it. An entry ends when its duty changes.
+/// The leader's role in a mirror partition, as the image has it. An entry ends when its role changes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct Duty {
+pub(super) struct CopyRole {
     pub epoch: LeaderEpoch,
     /// False during a failover. The entry then only keeps the last lag.
     pub copies: bool,
@@ -31,11 +31,11 @@ pub(super) struct Entry {
     pub key: TopicIdPartition,
     pub topic: Arc<str>,
     pub link: Rc<Link>,
-    pub duty: Duty,
+    pub role: CopyRole,
     /// The bytes that this shard has copied for the whole topic.
     pub copied_bytes: Rc<Cell<u64>>,
     /// Why an action has not ended.
-    pub obstacle: RefCell<Option<Problem>>,
+    pub blocker: RefCell<Option<Problem>>,
     copy: RefCell<PartitionCopy>,
     fetcher: RefCell<Option<Rc<Fetcher>>>,
     /// Changes whenever the responses to earlier requests no longer count.
@@ -47,7 +47,7 @@ pub(super) struct Entry {
 }
 
 /// An action that has not ended. The partition is in no request until this is dropped.
-pub(super) struct Busy {
+pub(super) struct BusyGuard {
     entry: Rc<Entry>,
     fetcher: Option<Rc<Fetcher>>,
 }
@@ -59,10 +59,10 @@ impl Entry {
         topic: &Topic,
         link: &Rc<Link>,
         mark: &MirrorTopic,
-        duty: Duty,
+        role: CopyRole,
     ) -> Rc<Entry> {
-        let terms = Terms {
-            leader_epoch: duty.epoch,
+        let leadership = Leadership {
+            leader_epoch: role.epoch,
             source_topic_id: mark.source_topic_id,
             created_ms: mark.created_ms,
             may_be_adopted: link.settings.is_failback,
@@ -71,14 +71,14 @@ impl Entry {
             .entries
             .get(&key.partition)
             .map(|earlier| earlier.copy.borrow());
-        let copy = PartitionCopy::new(reactor::now(), reactor::wall_ms(), terms, earlier.as_deref());
+        let copy = PartitionCopy::new(reactor::now(), reactor::wall_ms(), leadership, earlier.as_deref());
         Rc::new(Entry {
             key,
             topic: topic.name.clone(),
             link: link.clone(),
-            duty,
+            role,
             copied_bytes: topic.copied_bytes.clone(),
-            obstacle: RefCell::default(),
+            blocker: RefCell::default(),
             copy: RefCell::new(copy),
             fetcher: RefCell::default(),
             turn: Cell::new(link.worker.new_turn()),
@@ -108,7 +108,7 @@ impl Entry {
         tell(&mut copy)
     }
 
-    pub fn ask(&self, fetch_version: i16) -> Option<Ask> {
+    pub fn ask(&self, fetch_version: i16) -> Option<SourceRequest> {
         self.copy.borrow().ask(fetch_version).filter(|_| !self.is_busy())
     }
 
@@ -122,11 +122,11 @@ impl Entry {
         let copy = self.copy.borrow();
         if let Some(stop) = copy.stop() {
             let truncations = self.link.worker.truncations.borrow();
-            let failed = truncations.get(&(self.key, self.duty.epoch)).cloned().flatten();
+            let failed = truncations.get(&(self.key, self.role.epoch)).cloned().flatten();
             return Some(failed.unwrap_or_else(|| stop_problem(stop)));
         }
-        let obstacle = self.obstacle.borrow().clone();
-        obstacle
+        let blocker = self.blocker.borrow().clone();
+        blocker
             .or_else(|| copy.problem(now).map(|problem| Problem::clone(problem)))
             .or_else(|| self.fetcher()?.problem(now))
     }
@@ -174,14 +174,14 @@ impl Entry {
         self.busy_count.get() > 0
     }
 
-    pub fn mark_busy(self: &Rc<Self>) -> Busy {
+    pub fn mark_busy(self: &Rc<Self>) -> BusyGuard {
         self.busy_count.set(self.busy_count.get() + 1);
         self.touch();
         let fetcher = self.fetcher();
         if let Some(fetcher) = &fetcher {
             fetcher.busy_count.set(fetcher.busy_count.get() + 1);
         }
-        Busy {
+        BusyGuard {
             entry: self.clone(),
             fetcher,
         }
@@ -198,7 +198,7 @@ impl Entry {
     }
 }
 
-impl Drop for Busy {
+impl Drop for BusyGuard {
     fn drop(&mut self) {
         self.entry.busy_count.set(self.entry.busy_count.get() - 1);
         self.entry.touch();

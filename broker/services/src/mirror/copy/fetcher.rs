@@ -83,7 +83,7 @@ impl Fetcher {
         self.wake.notify_one();
     }
 
-    /// What delays all its partitions, although no request has failed.
+    /// The problem that delays all the fetcher's partitions, although no request has failed.
     pub fn problem(&self, now: Instant) -> Option<Problem> {
         match (self.silent_since.get(), self.throttled_until.get()) {
             (Some(_), _) => Some(problems::silent(&self.address)),

@@ -14,7 +14,7 @@ use uuid::Uuid;
 
 use super::entry::Entry;
 use super::fetcher::Fetcher;
-use super::requests::Wishes;
+use super::requests::PendingChanges;
 use super::worker::Worker;
 use super::{actions, routes};
 
@@ -33,7 +33,7 @@ pub(super) struct Link {
     pub waiting: RefCell<BTreeMap<(Instant, TopicIdPartition), Rc<Entry>>>,
     /// A partition has begun to wait, or the link has closed.
     pub wake: Notify,
-    pub wishes: Wishes,
+    pub pending_changes: PendingChanges,
     throttle: RefCell<Option<Arc<Mutex<Throttle>>>>,
     is_closed: Cell<bool>,
 }
@@ -47,7 +47,7 @@ impl Link {
             fetchers: RefCell::default(),
             waiting: RefCell::default(),
             wake: Notify::new(),
-            wishes: Wishes::default(),
+            pending_changes: PendingChanges::default(),
             throttle: RefCell::default(),
             is_closed: Cell::new(false),
         });
@@ -82,7 +82,7 @@ impl Link {
     pub fn close(&self) {
         self.is_closed.set(true);
         self.waiting.take();
-        self.wishes.clear();
+        self.pending_changes.clear();
         self.wake.notify_one();
     }
 

@@ -13,7 +13,7 @@ use types::{LeaderEpoch, Offset, Timestamp};
 
 use super::entry::Entry;
 
-/// The pause before the next look at a log that is not ready doubles between these.
+/// The pause before the next check of a log that is not ready doubles between these.
 const LOAD_PAUSE: (Duration, Duration) = (Duration::from_millis(5), Duration::from_secs(2));
 
 pub(super) struct OpenLog<'a>(pub &'a Partition);
@@ -81,7 +81,7 @@ pub(super) fn load(entry: &Rc<Entry>) {
             }
             match open(&entry).await.map(|_held| try_load(&entry)) {
                 Ok(true) => return close_if_unused(entry.shard(), &entry.key).await,
-                Err(problem) if pause == LOAD_PAUSE.1 => *entry.obstacle.borrow_mut() = Some(problem),
+                Err(problem) if pause == LOAD_PAUSE.1 => *entry.blocker.borrow_mut() = Some(problem),
                 Ok(false) | Err(_) => {}
             }
         }
@@ -93,7 +93,7 @@ fn try_load(entry: &Rc<Entry>) -> bool {
     let shard = entry.shard();
     // A follower's log may still change.
     let opened = shard.partitions.opened(&entry.key);
-    let has_role = opened.is_none_or(|partition| partition.copies_in(entry.duty.epoch));
+    let has_role = opened.is_none_or(|partition| partition.copies_in(entry.role.epoch));
     let Some(state) = log_state(shard, &entry.key).filter(|_| has_role) else {
         return false;
     };
@@ -102,7 +102,7 @@ fn try_load(entry: &Rc<Entry>) -> bool {
         end: state.end,
         last_epoch: state.last_epoch,
     };
-    entry.obstacle.take();
+    entry.blocker.take();
     entry.with(|copy| copy.handle_log(facts));
     entry.link.find_leader(entry, reactor::now());
     true

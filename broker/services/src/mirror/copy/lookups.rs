@@ -12,7 +12,7 @@ use kafka_protocol::messages::offset_for_leader_epoch_request::{
     OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
 use kafka_protocol::messages::{BrokerId, ListOffsetsRequest, OffsetForLeaderEpochRequest, TopicName};
-use mirror::copy::{Ask, Response};
+use mirror::copy::{Response, SourceRequest};
 use net::client::{Client, ClientError};
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionId};
 
@@ -30,7 +30,7 @@ const LIST_TIMEOUT_MS: i32 = 5_000;
 struct Lookup {
     entry: Rc<Entry>,
     turn: u64,
-    ask: Ask,
+    ask: SourceRequest,
     source_epoch: LeaderEpoch,
 }
 
@@ -47,7 +47,7 @@ pub(super) async fn answer(
         .filter_map(|entry| {
             let ask = entry
                 .ask(fetch_version)
-                .filter(|ask| !matches!(ask, Ask::Fetch(_)))?;
+                .filter(|ask| !matches!(ask, SourceRequest::Fetch(_)))?;
             let (turn, source_epoch) = (entry.turn(), entry.with(|copy| copy.source().1));
             Some(Lookup {
                 entry,
@@ -77,7 +77,7 @@ pub(super) async fn answer(
             Some(topic) if topic.error_code != 0 => Err(ErrorCode::from_code(topic.error_code)),
             Some(topic) if topic.topic_id == topic_id || topic.topic_id.is_nil() || topic_id.is_nil() => {
                 match ask {
-                    Ask::Offsets => find(&starts, &key)
+                    SourceRequest::Offsets => find(&starts, &key)
                         .and_then(|start| find(&ends, &key).map(|end| Response::Offsets { start, end })),
                     _ => find(&epoch_ends, &key).map(|(epoch, end)| Response::EpochEnd { epoch, end }),
                 }
@@ -131,7 +131,7 @@ async fn list_offsets(
     timestamp: i64,
 ) -> Result<Answers<Offset>, ClientError> {
     let topics = by_topic(lookups, |lookup| {
-        (lookup.ask == Ask::Offsets).then(|| {
+        (lookup.ask == SourceRequest::Offsets).then(|| {
             ListOffsetsPartition::default()
                 .with_partition_index(lookup.entry.key.partition.0)
                 .with_current_leader_epoch(lookup.source_epoch.0)
@@ -170,13 +170,13 @@ async fn epoch_ends(
     lookups: &[Lookup],
 ) -> Result<Answers<(LeaderEpoch, Offset)>, ClientError> {
     let topics = by_topic(lookups, |lookup| match lookup.ask {
-        Ask::EpochEnd(epoch) => Some(
+        SourceRequest::EpochEnd(epoch) => Some(
             OffsetForLeaderPartition::default()
                 .with_partition(lookup.entry.key.partition.0)
                 .with_current_leader_epoch(lookup.source_epoch.0)
                 .with_leader_epoch(epoch.0),
         ),
-        Ask::Fetch(_) | Ask::Offsets => None,
+        SourceRequest::Fetch(_) | SourceRequest::Offsets => None,
     });
     if topics.is_empty() {
         return Ok(Answers::new());

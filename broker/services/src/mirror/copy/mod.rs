@@ -1,7 +1,7 @@
 //! The driver of [`mirror::copy`]: each shard fetches the mirror partitions that it leads from the source, and appends their batches.
 //!
 //! ```text
-//! image -> roster -> entry --(no leader known)--> routes: Metadata --> fetcher: one for each broker of the source
+//! led_mirrors -----> entry --(no leader known)--> routes: Metadata --> fetcher: one for each broker of the source
 //!                      ^                                                  |  session: Fetch; lookups: ListOffsets, epochs
 //!                      +---- actions: append, fsync; requests: stops <----+
 //! ```
@@ -9,7 +9,7 @@
 //! |---|---|
 //! | `copiers` | the interface for other threads |
 //! | `worker` | the limits that the links of a shard share |
-//! | `roster` | which partitions the shard copies |
+//! | `led_mirrors` | which partitions the shard copies |
 //! | `entry` | one partition in one leader epoch: its rules, and its fetcher |
 //! | `link`, `routes` | a link on one shard; the task that finds the leaders on the source |
 //! | `fetcher`, `session`, `lookups` | the task of one connection; its fetch session; its other requests |
@@ -22,12 +22,12 @@ mod append;
 mod copiers;
 mod entry;
 mod fetcher;
+mod led_mirrors;
 mod link;
 mod log;
 mod lookups;
 mod progress;
 mod requests;
-mod roster;
 mod routes;
 mod session;
 mod summary;

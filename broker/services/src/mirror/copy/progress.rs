@@ -11,10 +11,10 @@ use shard::{TimeSlice, close_if_unused};
 use types::{LeaderEpoch, TopicIdPartition};
 use uuid::Uuid;
 
-use super::roster::{Roster, led_epoch};
+use super::led_mirrors::{LedMirrors, led_epoch};
 use super::worker::VISITS_MAX;
 
-pub(super) struct Question {
+pub(super) struct ProgressQuery {
     pub link: String,
     /// `None`: all.
     pub topics: Option<BTreeSet<Uuid>>,
@@ -25,8 +25,8 @@ pub(super) struct Question {
 const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Leaves out a partition whose ends are unknown, unless it has a problem to show.
-pub(super) async fn answer(roster: &Roster, question: &Question) -> Vec<PartitionProgress> {
-    let (shard, detail) = (&roster.worker.shard, question.detail);
+pub(super) async fn answer(led_mirrors: &LedMirrors, question: &ProgressQuery) -> Vec<PartitionProgress> {
+    let (shard, detail) = (&led_mirrors.worker.shard, question.detail);
     let (image, mut slice) = (shard.image(), TimeSlice::begin());
     let (mut found, mut closed) = (Vec::new(), Vec::new());
     let topics: Vec<_> = match &question.topics {
@@ -49,7 +49,7 @@ pub(super) async fn answer(roster: &Roster, question: &Question) -> Vec<Partitio
                 && log_state(shard, &key).is_none_or(|state| state.has_open_transactions);
             match needs_log {
                 true => closed.push((key, epoch)),
-                false => found.extend(describe(roster, key, epoch, detail)),
+                false => found.extend(describe(led_mirrors, key, epoch, detail)),
             }
             slice.pause_if_over().await;
         }
@@ -60,7 +60,7 @@ pub(super) async fn answer(roster: &Roster, question: &Question) -> Vec<Partitio
             .await
             .ok()?
             .ok()?;
-        let progress = describe(roster, key, epoch, detail);
+        let progress = describe(led_mirrors, key, epoch, detail);
         drop(partition);
         let shard = shard.clone();
         reactor::spawn(async move { close_if_unused(&shard, &key).await }).detach();
@@ -73,12 +73,12 @@ pub(super) async fn answer(roster: &Roster, question: &Question) -> Vec<Partitio
 
 /// `None` unless this replica leads in `epoch` now. A promotion relies on the ends, and a former leader's may be too low.
 fn describe(
-    roster: &Roster,
+    led_mirrors: &LedMirrors,
     key: TopicIdPartition,
     epoch: LeaderEpoch,
     detail: Detail,
 ) -> Option<PartitionProgress> {
-    let (shard, now) = (&roster.worker.shard, reactor::now());
+    let (shard, now) = (&led_mirrors.worker.shard, reactor::now());
     let opened = shard.partitions.opened(&key);
     let has_role = opened
         .as_ref()
@@ -87,7 +87,7 @@ fn describe(
     {
         return None;
     }
-    let entry = roster.entry(&key).filter(|entry| entry.duty.epoch == epoch);
+    let entry = led_mirrors.entry(&key).filter(|entry| entry.role.epoch == epoch);
     let problem = entry.as_ref().and_then(|entry| entry.problem(now));
     let (end, high_watermark, has_open_transactions) = match (log_state(shard, &key), &entry) {
         (Some(state), _) => (state.end, state.high_watermark, state.has_open_transactions),

@@ -17,21 +17,21 @@ use types::{LeaderEpoch, TopicIdPartition};
 use uuid::Uuid;
 
 use super::entry::Entry;
+use super::led_mirrors::led_epoch;
 use super::link::Link;
 use super::log;
-use super::roster::led_epoch;
 
-/// Both end the entry that has wished for them.
+/// Both end the entry that has submitted them.
 #[derive(Clone, Copy)]
-pub(super) enum Wish {
+pub(super) enum ControllerChange {
     Epochs(LeaderEpoch),
     Stop(MirrorStop),
 }
 
-/// The wishes of a link's partitions. One task sends them together.
+/// The changes that a link's partitions need from the controller. One task sends them together.
 #[derive(Default)]
-pub(super) struct Wishes {
-    open: RefCell<BTreeMap<TopicIdPartition, (Rc<Entry>, Wish)>>,
+pub(super) struct PendingChanges {
+    open: RefCell<BTreeMap<TopicIdPartition, (Rc<Entry>, ControllerChange)>>,
     has_task: Cell<bool>,
 }
 
@@ -41,7 +41,7 @@ const TRUNCATE_AGAIN_AFTER: Duration = Duration::from_secs(5);
 /// Each stop is a record of one metadata batch.
 const STOPS_MAX: usize = 500;
 
-impl Wishes {
+impl PendingChanges {
     pub fn clear(&self) {
         self.open.take();
     }
@@ -51,10 +51,10 @@ impl Wishes {
         let mut open = self.open.borrow_mut();
         open.retain(|_, (entry, _)| !entry.is_retired());
         let (mut stops, mut epochs) = (Vec::new(), BTreeMap::<Uuid, LeaderEpoch>::new());
-        for (key, (entry, wish)) in open.iter() {
-            match *wish {
-                Wish::Stop(stop) => stops.push((led(entry), stop)),
-                Wish::Epochs(least) => {
+        for (key, (entry, wanted)) in open.iter() {
+            match *wanted {
+                ControllerChange::Stop(stop) => stops.push((led(entry), stop)),
+                ControllerChange::Epochs(least) => {
                     let known = epochs.entry(key.topic_id).or_insert(least);
                     *known = least.max(*known);
                 }
@@ -70,20 +70,20 @@ impl Wishes {
     }
 }
 
-pub(super) fn wish(entry: &Rc<Entry>, wish: Wish) {
+pub(super) fn submit(entry: &Rc<Entry>, wanted: ControllerChange) {
     let link = entry.link.clone();
-    link.wishes
+    link.pending_changes
         .open
         .borrow_mut()
-        .insert(entry.key, (entry.clone(), wish));
-    if link.wishes.has_task.replace(true) {
+        .insert(entry.key, (entry.clone(), wanted));
+    if link.pending_changes.has_task.replace(true) {
         return;
     }
     reactor::spawn(async move {
         loop {
-            let changes = link.wishes.changes();
+            let changes = link.pending_changes.changes();
             if changes.is_empty() {
-                return link.wishes.has_task.set(false);
+                return link.pending_changes.has_task.set(false);
             }
             for change in changes {
                 send(&link, change).await;
@@ -99,7 +99,7 @@ fn led(entry: &Entry) -> LedPartition {
         topic_id: entry.key.topic_id,
         partition: entry.key.partition,
         leader: entry.shard().node.id,
-        leader_epoch: entry.duty.epoch,
+        leader_epoch: entry.role.epoch,
     }
 }
 
@@ -117,7 +117,7 @@ async fn send(link: &Link, change: MirrorChange) {
 /// Truncates the log of a stopped partition, and then asks for its next leader epoch. The partition serves nobody in between. So the task
 /// ends only with the epoch, also if the entry ends earlier.
 pub(super) fn truncate(entry: &Rc<Entry>, truncation: Truncation, removed: Removed) {
-    let (entry, id) = (entry.clone(), (entry.key, entry.duty.epoch));
+    let (entry, id) = (entry.clone(), (entry.key, entry.role.epoch));
     if entry
         .link
         .worker
@@ -131,7 +131,7 @@ pub(super) fn truncate(entry: &Rc<Entry>, truncation: Truncation, removed: Remov
     reactor::spawn(async move {
         let (shard, truncations) = (entry.shard(), &entry.link.worker.truncations);
         let mut is_truncated = false;
-        while led_epoch(shard, &shard.image(), &entry.key) == Some(entry.duty.epoch) {
+        while led_epoch(shard, &shard.image(), &entry.key) == Some(entry.role.epoch) {
             if !is_truncated {
                 let attempt = try_truncate(&entry, truncation, removed).await;
                 is_truncated = attempt == Ok(true);
@@ -155,7 +155,7 @@ pub(super) fn truncate(entry: &Rc<Entry>, truncation: Truncation, removed: Remov
 /// False: the replica has not taken its role yet, or has lost it.
 async fn try_truncate(entry: &Entry, truncation: Truncation, removed: Removed) -> Result<bool, Problem> {
     let partition = log::open(entry).await?;
-    let (shard, epoch) = (entry.shard(), entry.duty.epoch);
+    let (shard, epoch) = (entry.shard(), entry.role.epoch);
     let truncated = match truncation {
         Truncation::To(end) if planted::is(Bug::CompactedMirrorTruncated) => {
             truncate_leader(shard, &partition, epoch, Change::TruncateTo(end), removed).await

@@ -28,7 +28,7 @@ pub(super) struct Member {
 pub(super) struct Session {
     /// 0: the source has granted none.
     id: i32,
-    /// Of the next request. 0: it names all members, and closes the session with this id.
+    /// The session epoch of the next request. 0: it names all members, and closes the session with this id.
     epoch: i32,
     is_by_name: bool,
     members: BTreeMap<SourceKey, Member>,

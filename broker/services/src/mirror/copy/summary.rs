@@ -1,4 +1,4 @@
-//! A look at all mirror partitions of a shard every second, for the metrics and the broker's log.
+//! A scan of all mirror partitions of a shard every second, for the metrics and the broker's log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -13,8 +13,8 @@ use types::{LeanCollect, printable};
 use uuid::Uuid;
 
 use super::entry::Entry;
+use super::led_mirrors::LedMirrors;
 use super::log;
-use super::roster::Roster;
 
 /// The partitions of one topic that one shard leads.
 pub(super) struct Summary {
@@ -26,16 +26,16 @@ pub(super) struct Summary {
     stopped_count: u32,
 }
 
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const SCAN_EVERY: Duration = Duration::from_secs(1);
 
 /// The name of a link, and a kind of problem that some of its partitions have.
-type Concern = (String, ProblemKind);
+type ProblemKey = (String, ProblemKind);
 
 #[derive(Default)]
-struct Look {
+struct ShardScan {
     summaries: Vec<Summary>,
     /// The first partition of each concern.
-    problems: BTreeMap<Concern, (Rc<Entry>, Problem)>,
+    problems: BTreeMap<ProblemKey, (Rc<Entry>, Problem)>,
     /// Partitions whose lag only the timestamp of their last batch can tell.
     undated: Vec<Rc<Entry>>,
 }
@@ -71,50 +71,50 @@ impl Summary {
 }
 
 /// The task runs while the cluster has a read-only mirror.
-pub(super) fn start_if_needed(roster: &Rc<Roster>) {
-    if has_mirrors(roster) && !roster.has_summary_task.replace(true) {
-        reactor::spawn(run(roster.clone())).detach();
+pub(super) fn start_if_needed(led_mirrors: &Rc<LedMirrors>) {
+    if has_mirrors(led_mirrors) && !led_mirrors.has_summary_task.replace(true) {
+        reactor::spawn(run(led_mirrors.clone())).detach();
     }
 }
 
-fn has_mirrors(roster: &Roster) -> bool {
-    roster
+fn has_mirrors(led_mirrors: &LedMirrors) -> bool {
+    led_mirrors
         .topics
         .borrow()
         .values()
         .any(|topic| topic.mirror.is_some())
 }
 
-async fn run(roster: Rc<Roster>) {
-    let (shard_id, copiers) = (roster.worker.shard.id(), &roster.worker.copiers);
+async fn run(led_mirrors: Rc<LedMirrors>) {
+    let (shard_id, copiers) = (led_mirrors.worker.shard.id(), &led_mirrors.worker.copiers);
     let mut logged = BTreeSet::new();
     let mut dating: Option<Task<()>> = None;
-    while has_mirrors(&roster) {
-        let look = look(&roster).await;
-        copiers.publish(shard_id, look.summaries);
-        logged = log_changes(&logged, look.problems);
-        if !look.undated.is_empty() && dating.as_ref().is_none_or(Task::is_finished) {
-            dating = Some(reactor::spawn(read_timestamps(look.undated)));
+    while has_mirrors(&led_mirrors) {
+        let scan = scan(&led_mirrors).await;
+        copiers.publish(shard_id, scan.summaries);
+        logged = log_changes(&logged, scan.problems);
+        if !scan.undated.is_empty() && dating.as_ref().is_none_or(Task::is_finished) {
+            dating = Some(reactor::spawn(read_timestamps(scan.undated)));
         }
-        reactor::sleep(LOOK_EVERY).await;
+        reactor::sleep(SCAN_EVERY).await;
     }
     copiers.publish(shard_id, Vec::new());
-    roster.has_summary_task.set(false);
+    led_mirrors.has_summary_task.set(false);
 }
 
-async fn look(roster: &Roster) -> Look {
-    let (mut look, mut slice) = (Look::default(), TimeSlice::begin());
-    let ids: Vec<Uuid> = roster.topics.borrow().keys().copied().collect();
+async fn scan(led_mirrors: &LedMirrors) -> ShardScan {
+    let (mut scan, mut slice) = (ShardScan::default(), TimeSlice::begin());
+    let ids: Vec<Uuid> = led_mirrors.topics.borrow().keys().copied().collect();
     for id in ids {
-        look.add_topic(roster, id);
+        scan.add_topic(led_mirrors, id);
         slice.pause_if_over().await;
     }
-    look
+    scan
 }
 
-impl Look {
-    fn add_topic(&mut self, roster: &Roster, id: Uuid) {
-        let (now, topics) = (reactor::now(), roster.topics.borrow());
+impl ShardScan {
+    fn add_topic(&mut self, led_mirrors: &LedMirrors, id: Uuid) {
+        let (now, topics) = (reactor::now(), led_mirrors.topics.borrow());
         let Some(topic) = topics
             .get(&id)
             .filter(|topic| !topic.entries.is_empty() || topic.copied_bytes.get() > 0)
@@ -162,9 +162,9 @@ impl Look {
 
 /// One line when a concern begins, and one when it ends, however many partitions have it. Returns the present concerns.
 fn log_changes(
-    logged: &BTreeSet<Concern>,
-    problems: BTreeMap<Concern, (Rc<Entry>, Problem)>,
-) -> BTreeSet<Concern> {
+    logged: &BTreeSet<ProblemKey>,
+    problems: BTreeMap<ProblemKey, (Rc<Entry>, Problem)>,
+) -> BTreeSet<ProblemKey> {
     for (link, kind) in logged.iter().filter(|concern| !problems.contains_key(*concern)) {
         tracing::info!(%link, ?kind, "a problem of a mirror has ended");
     }

@@ -28,7 +28,7 @@ pub(super) struct Worker {
 }
 
 /// Bytes of records that count until this is dropped.
-pub(super) struct Charge {
+pub(super) struct MemoryCharge {
     worker: Rc<Worker>,
     bytes: usize,
 }
@@ -63,9 +63,9 @@ impl Worker {
         (self.budget_bytes() / self.fetcher_count.get().max(1)).max(RESPONSE_BYTES_MIN)
     }
 
-    pub fn charge(self: &Rc<Self>, bytes: usize) -> Charge {
+    pub fn charge(self: &Rc<Self>, bytes: usize) -> MemoryCharge {
         self.unsynced_bytes.set(self.unsynced_bytes.get() + bytes);
-        Charge {
+        MemoryCharge {
             worker: self.clone(),
             bytes,
         }
@@ -83,7 +83,7 @@ impl Worker {
     }
 }
 
-impl Drop for Charge {
+impl Drop for MemoryCharge {
     fn drop(&mut self) {
         let worker = &self.worker;
         worker

@@ -12,14 +12,14 @@ use mirror::offsets::Copied;
 use mirror::{Clamp, Problem, ProblemKind};
 use types::{ErrorCode, LeanCollect, Offset, PartitionId};
 
-use super::lanes::{Lane, Lanes};
+use super::clients::{ClientPool, PooledClient};
 use super::listing;
 use super::source_groups::batches;
 
 /// Outlasts the load of a coordinator. The caller repeats the clamp after a longer failure.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_AFTER: Duration = Duration::from_millis(100);
-/// Few enough to keep all lanes busy.
+/// Few enough to keep all clients busy.
 const GROUPS_PER_READ: usize = 32;
 
 type Ends = BTreeMap<(String, PartitionId), Offset>;
@@ -33,10 +33,10 @@ pub async fn clamp(local: &Cluster, ends: &Ends) -> (Vec<Clamp>, Result<bool, Pr
         failure: RefCell::default(),
         is_covered: Cell::new(false),
     };
-    let (lanes, deadline) = (Lanes::beside(local), reactor::now() + RETRY_TIMEOUT);
+    let (clients, deadline) = (ClientPool::beside(local), reactor::now() + RETRY_TIMEOUT);
     let outcome = loop {
         // Boxed, because the compiler limits the depth of types.
-        Box::pin(clamping.pass(local, &lanes)).await;
+        Box::pin(clamping.pass(local, &clients)).await;
         match clamping.failure.take() {
             None => break Ok(clamping.is_covered.get()),
             Some(error) if reactor::now() >= deadline => {
@@ -60,7 +60,7 @@ struct Clamping<'a> {
 }
 
 impl Clamping<'_> {
-    async fn pass(&self, local: &Cluster, lanes: &Lanes) {
+    async fn pass(&self, local: &Cluster, clients: &ClientPool) {
         let (mut listing, is_covered) = match listing::list(local).await {
             Ok(listed) => listed,
             Err(error) => return self.fail(error),
@@ -79,22 +79,23 @@ impl Clamping<'_> {
             let chunks = batch.groups.chunks(GROUPS_PER_READ);
             reads.extend(chunks.map(|groups| (batch.coordinator, batch.kind, groups)));
         }
-        let lower = async |lane: &Lane, (broker, kind, groups): (i32, GroupType, &[&ListedGroup])| {
-            self.lower_all(lane, broker, kind, groups, &starts).await
+        let lower = async |client: &PooledClient,
+                           (broker, kind, groups): (i32, GroupType, &[&ListedGroup])| {
+            self.lower_all(client, broker, kind, groups, &starts).await
         };
-        lanes.for_each(reads, lower).await;
+        clients.for_each(reads, lower).await;
     }
 
     async fn lower_all(
         &self,
-        lane: &Lane,
+        client: &PooledClient,
         broker: i32,
         kind: GroupType,
         groups: &[&ListedGroup],
         starts: &Offsets,
     ) {
         let ids: Vec<&str> = groups.iter().map(|group| group.id.as_str()).collect();
-        let mut answers = match lane.cluster.find_commits(broker, kind, &ids).await {
+        let mut answers = match client.cluster.find_commits(broker, kind, &ids).await {
             Ok(answers) => answers,
             Err(error) => return self.fail(error),
         };
@@ -103,7 +104,7 @@ impl Clamping<'_> {
             .filter_map(|group| Some((group, answers.remove(&group.id)?)))
         {
             let lowered = match found {
-                Ok(found) => self.lower(lane, kind, group, &found.commits, starts).await,
+                Ok(found) => self.lower(client, kind, group, &found.commits, starts).await,
                 Err(error) => Err(error),
             };
             if let Err(error) = lowered {
@@ -114,7 +115,7 @@ impl Clamping<'_> {
 
     async fn lower(
         &self,
-        lane: &Lane,
+        client: &PooledClient,
         kind: GroupType,
         listed: &ListedGroup,
         commits: &Commits,
@@ -139,14 +140,14 @@ impl Clamping<'_> {
                 .as_ref()
                 .is_err_and(|error| error.code() == Some(ErrorCode::NonEmptyGroup))
         };
-        let mut stored = lane.commit(broker, kind, group, &lowered).await;
+        let mut stored = client.commit(broker, kind, group, &lowered).await;
         // Old clients do not wait for an offset that is ahead, so each running group is reported.
         let is_running = listed.has_members() || has_members(&stored);
         if has_members(&stored) {
             lowered.retain(|partition, _| commits[partition].is_ahead());
             stored = match lowered.is_empty() {
                 true => Ok(()),
-                false => lane.commit(broker, kind, group, &lowered).await,
+                false => client.commit(broker, kind, group, &lowered).await,
             };
         }
         if has_members(&stored) {

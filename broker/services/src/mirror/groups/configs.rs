@@ -1,4 +1,4 @@
-//! Copies the configs of the groups that have not moved, in the steps of [`QuotaPlan`]. A value that an operator has set here stays.
+//! Copies the configs of the groups that have not moved, in the steps of [`SettingsPlan`]. A value that an operator has set here stays.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use metadata::controller::{
 };
 use metadata::image::{ClusterImage, ResourceKind};
 use mirror::Omission;
-use mirror::access::{QuotaId, QuotaPlan};
+use mirror::access::{SettingId, SettingsPlan};
 use types::LeanCollect;
 
 use super::outcome::{OMISSIONS_MAX, local_problem};
@@ -42,7 +42,7 @@ pub struct ConfigCopier {
     omissions: Vec<Omission>,
 }
 
-type Configs = BTreeMap<QuotaId, String>;
+type Configs = BTreeMap<SettingId, String>;
 
 impl ConfigCopier {
     pub async fn copy_if_due(
@@ -82,7 +82,7 @@ async fn copy(
 ) -> bool {
     let notes = mirror_notes(&round.image, &round.link.name, NOTES);
     let mut noted: Configs = notes
-        .filter_map(|(key, value)| Some((QuotaId::from_note(key)?, value.to_owned())))
+        .filter_map(|(key, value)| Some((SettingId::from_note(key)?, value.to_owned())))
         .lean_collect();
     let mut groups: BTreeSet<String> = noted.keys().map(|id| group_of(id).to_owned()).lean_collect();
     groups.extend(configured(source, listing).await);
@@ -100,7 +100,7 @@ async fn copy(
     noted.retain(|id, _| described.contains(group_of(id)));
     let applied = apply(
         round,
-        QuotaPlan::new(&wanted, &present(&round.image), &noted),
+        SettingsPlan::new(&wanted, &present(&round.image), &noted),
         omissions,
     )
     .await;
@@ -111,10 +111,10 @@ async fn copy(
 
 async fn apply(
     round: &Round<'_>,
-    mut plan: QuotaPlan<String>,
+    mut plan: SettingsPlan<String>,
     omissions: &mut Vec<Omission>,
 ) -> Result<(), ApiError> {
-    let notes = |notes: Vec<(QuotaId, Option<String>)>| {
+    let notes = |notes: Vec<(SettingId, Option<String>)>| {
         Vec::from_iter(notes.into_iter().map(|(id, value)| (id.to_note(NOTES), value)))
     };
     local::set_notes(round.main, round.link, &notes(plan.claims)).await?;
@@ -163,14 +163,14 @@ fn present(image: &ClusterImage) -> Configs {
     configs.lean_collect()
 }
 
-fn id_of(group: &str, name: &str) -> QuotaId {
-    QuotaId {
+fn id_of(group: &str, name: &str) -> SettingId {
+    SettingId {
         entity: BTreeMap::from([(GROUP.to_owned(), Some(group.to_owned()))]),
         key: name.to_owned(),
     }
 }
 
-fn group_of(id: &QuotaId) -> &str {
+fn group_of(id: &SettingId) -> &str {
     id.entity
         .get(GROUP)
         .and_then(Option::as_deref)
@@ -243,7 +243,7 @@ async fn read(
     Ok(described)
 }
 
-fn request(changes: &[(QuotaId, Option<String>)]) -> Request {
+fn request(changes: &[(SettingId, Option<String>)]) -> Request {
     let resources = changes.iter().map(|(id, value)| IncrementalAlterConfigsResource {
         resource_type: ResourceKind::Group.id(),
         name: group_of(id).to_owned(),

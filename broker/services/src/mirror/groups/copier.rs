@@ -15,9 +15,9 @@ use shard::Router;
 use types::LeanCollect;
 use uuid::Uuid;
 
+use super::clients::ClientPool;
 use super::configs::ConfigCopier;
 use super::ends::CopiedEnds;
-use super::lanes::Lanes;
 use super::listing;
 use super::local_groups;
 use super::notes;
@@ -34,7 +34,7 @@ const QUIET_TIME: Duration = Duration::from_secs(10);
 #[derive(Default)]
 pub struct GroupCopier {
     states: RefCell<BTreeMap<String, GroupState>>,
-    lanes: OnceCell<Lanes>,
+    clients: OnceCell<ClientPool>,
     ends: CopiedEnds,
     configs: ConfigCopier,
     incomplete_since: Option<Instant>,
@@ -79,8 +79,8 @@ impl GroupCopier {
 
     /// Waits for the commits that a dropped round has sent. Otherwise one of them could replace a clamped offset.
     pub async fn settle(&self) {
-        if let Some(lanes) = self.lanes.get() {
-            lanes.settle().await;
+        if let Some(clients) = self.clients.get() {
+            clients.settle().await;
         }
     }
 
@@ -125,9 +125,9 @@ impl GroupCopier {
         if round.has_copying_topics()
             && let Some(here) = list_here(round, local, &[]).await
         {
-            let lane = self.lanes.get_or_init(|| Lanes::beside(local)).first();
+            let client = self.clients.get_or_init(|| ClientPool::beside(local)).first();
             let groups = Vec::from_iter(here.groups.values());
-            Box::pin(local_groups::release_reached(round, lane, &groups)).await;
+            Box::pin(local_groups::release_reached(round, client, &groups)).await;
         }
     }
 
@@ -161,9 +161,9 @@ impl GroupCopier {
         let image = local::image(round.main)
             .await
             .unwrap_or_else(|| round.image.clone());
-        let lanes = self.lanes.get_or_init(|| Lanes::beside(local));
+        let clients = self.clients.get_or_init(|| ClientPool::beside(local));
         let finished = Writer::new(round, &here, &self.states, &self.ends)
-            .copy(lanes, &image, &groups)
+            .copy(clients, &image, &groups)
             .await;
         let follows = |group: &str| {
             self.states
@@ -172,10 +172,10 @@ impl GroupCopier {
                 .is_some_and(|state| !state.is_moved())
         };
         let others = Vec::from_iter(here.groups.values().filter(|group| !finished.contains(&group.id)));
-        let lane = lanes.first();
-        Box::pin(local_groups::release_reached(round, lane, &others)).await;
+        let client = clients.first();
+        Box::pin(local_groups::release_reached(round, client, &others)).await;
         Box::pin(local_groups::clean_up(
-            round, source, lane, &others, &groups, &follows,
+            round, source, client, &others, &groups, &follows,
         ))
         .await;
         round.outcome().has_local_members = here.groups.values().any(|group| group.has_members());

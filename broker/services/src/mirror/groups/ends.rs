@@ -9,8 +9,8 @@ use types::{LeanCollect, Offset, PartitionId, TopicIdPartition};
 
 use super::round::Round;
 use super::source_groups::SourceGroup;
+use crate::mirror::link_task::source_ends::{self, Isolation};
 use crate::mirror::source::problem_of;
-use crate::mirror::upkeep::source_ends::{self, Isolation};
 
 #[derive(Default)]
 pub struct CopiedEnds {

@@ -7,28 +7,28 @@ use metadata::controller::promotion_ends;
 use mirror::offsets::{IdleGroup, IdleTopic, OffsetCleanup};
 use types::{ErrorCode, LeanCollect};
 
-use super::lanes::Lane;
+use super::clients::PooledClient;
 use super::round::Round;
 use super::source_groups::{GROUPS_PER_READ, SourceGroup, batches, by_topic, same_topics};
 
 /// Lets members start at the offsets that the mirrors have reached. It does not need the source.
-pub async fn release_reached(round: &Round<'_>, lane: &Lane, here: &[&ListedGroup]) {
+pub async fn release_reached(round: &Round<'_>, client: &PooledClient, here: &[&ListedGroup]) {
     let running = Vec::from_iter(
         here.iter()
             .copied()
             .filter(|group| group.has_members() && !group.is_share()),
     );
     let change = async |group: &ListedGroup, _: GroupType, commits: Commits| {
-        Box::pin(release(lane, group, commits)).await
+        Box::pin(release(client, group, commits)).await
     };
-    change_each(round, lane, &running, change).await;
+    change_each(round, client, &running, change).await;
 }
 
 /// Deletes or rewinds the offsets that the source does not have. `follows` gives [`IdleGroup::follows`].
 pub async fn clean_up(
     round: &Round<'_>,
     source: &Cluster,
-    lane: &Lane,
+    client: &PooledClient,
     here: &[&ListedGroup],
     groups: &[SourceGroup],
     follows: &dyn Fn(&str) -> bool,
@@ -45,25 +45,27 @@ pub async fn clean_up(
             topics: idle_topics(round, at_source.get(group.id.as_str()).copied(), kind, commits),
         };
         match idle.cleanup() {
-            OffsetCleanup::Delete(gone) => Box::pin(delete(round, source, lane, kind, &group.id, gone)).await,
+            OffsetCleanup::Delete(gone) => {
+                Box::pin(delete(round, source, client, kind, &group.id, gone)).await
+            }
             OffsetCleanup::Rewind(ends) if ends.is_empty() => Ok(()),
             OffsetCleanup::Rewind(ends) => {
                 let ends = ends.into_iter().map(|(topic, index, end)| {
                     ((topic, index.0), Committed::new(end.0, None, String::new()))
                 });
                 let rewound: Commits = ends.lean_collect();
-                lane.commit(group.coordinator, kind, &group.id, &rewound).await
+                client.commit(group.coordinator, kind, &group.id, &rewound).await
             }
         }
     };
     let idle = Vec::from_iter(here.iter().copied().filter(|group| !group.has_members()));
-    change_each(round, lane, &idle, change).await;
+    change_each(round, client, &idle, change).await;
 }
 
 /// Calls `change` for each selected group, with its commits for the mirrors that copy.
 async fn change_each(
     round: &Round<'_>,
-    lane: &Lane,
+    client: &PooledClient,
     groups: &[&ListedGroup],
     change: impl AsyncFn(&ListedGroup, GroupType, Commits) -> Result<(), AskError>,
 ) {
@@ -77,7 +79,7 @@ async fn change_each(
     for batch in batches(selected) {
         for listed in batch.groups.chunks(GROUPS_PER_READ) {
             let ids: Vec<&str> = listed.iter().map(|group| group.id.as_str()).collect();
-            let mut answers = match lane
+            let mut answers = match client
                 .cluster
                 .find_commits(batch.coordinator, batch.kind, &ids)
                 .await
@@ -112,13 +114,13 @@ async fn change_each(
 }
 
 /// Confirms the commits that the mirror has reached since they were copied.
-async fn release(lane: &Lane, group: &ListedGroup, mut commits: Commits) -> Result<(), AskError> {
+async fn release(client: &PooledClient, group: &ListedGroup, mut commits: Commits) -> Result<(), AskError> {
     commits.retain(|_, commit| commit.is_ahead());
     if commits.is_empty() {
         return Ok(());
     }
     let partitions = commits.keys().map(|(topic, index)| (topic.as_str(), *index));
-    let ends = lane.cluster.known_ends(partitions.lean_collect()).await?;
+    let ends = client.cluster.known_ends(partitions.lean_collect()).await?;
     commits.retain(|partition, commit| ends.get(partition).is_some_and(|end| commit.offset <= *end));
     for copied in commits.values_mut().flat_map(|commit| &mut commit.copied) {
         copied.is_ahead = false;
@@ -126,7 +128,8 @@ async fn release(lane: &Lane, group: &ListedGroup, mut commits: Commits) -> Resu
     match commits.is_empty() {
         true => Ok(()),
         false => {
-            lane.commit(group.coordinator, GroupType::Classic, &group.id, &commits)
+            client
+                .commit(group.coordinator, GroupType::Classic, &group.id, &commits)
                 .await
         }
     }
@@ -154,7 +157,7 @@ fn idle_topics<'a>(
 async fn delete(
     round: &Round<'_>,
     source: &Cluster,
-    lane: &Lane,
+    client: &PooledClient,
     kind: GroupType,
     group: &str,
     mut gone: TopicPartitions,
@@ -180,8 +183,8 @@ async fn delete(
         "deleting offsets that the source does not have"
     );
     match kind {
-        GroupType::Share => lane.cluster.delete_share_offsets(group, &topics).await,
-        _ => lane.cluster.delete_offsets(group, &gone).await,
+        GroupType::Share => client.cluster.delete_share_offsets(group, &topics).await,
+        _ => client.cluster.delete_offsets(group, &gone).await,
     }
 }
 

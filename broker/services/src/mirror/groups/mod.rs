@@ -6,7 +6,7 @@
 //! | `target` | the topics whose offsets may be written |
 //! | `listing` | lists the groups of either cluster, and notices missing coordinators |
 //! | `source_groups` | reads the groups of the source |
-//! | `writer`, `lanes` | reads the local offsets, asks the rules, and commits through several connections |
+//! | `writer`, `clients` | reads the local offsets, asks the rules, and commits through several connections |
 //! | `ends` | finds the offsets that are safe for a failover |
 //! | `local_groups` | deletes offsets that the source has deleted, and releases those for which members wait |
 //! | `notes` | the facts that survive a change of controller |
@@ -14,10 +14,10 @@
 //! | `clamp` | lowers offsets to safe ones, for a failover |
 
 mod clamp;
+mod clients;
 mod configs;
 mod copier;
 mod ends;
-mod lanes;
 mod listing;
 mod local_groups;
 mod notes;

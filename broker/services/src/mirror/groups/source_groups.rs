@@ -181,7 +181,7 @@ fn source_group(
     })
 }
 
-/// Those of these topics that the source has neither deleted nor replaced.
+/// The named topics that the source has neither deleted nor replaced.
 pub async fn same_topics(
     round: &Round<'_>,
     source: &Cluster,

@@ -11,19 +11,19 @@ use client::{AskError, Committed, FoundCommits, GroupListing, GroupType};
 use coordinator::partition_for;
 use metadata::controller::InternalTopic;
 use metadata::image::ClusterImage;
-use mirror::offsets::{Commits, GroupState, Look, TopicOffsets};
+use mirror::offsets::{Commits, GroupSnapshot, GroupState, TopicOffsets};
 use types::{LeanCollect, PartitionId, Timestamp};
 use uuid::Uuid;
 
+use super::clients::{ClientPool, PooledClient};
 use super::ends::CopiedEnds;
-use super::lanes::{Lane, Lanes};
 use super::outcome::local_problem;
 use super::round::Round;
 use super::source_groups::{SourceGroup, by_topic};
 use super::target::Target;
 use crate::mirror::local;
 
-/// Few enough to keep all lanes busy.
+/// Few enough to keep all clients busy.
 const GROUPS_PER_READ: usize = 32;
 /// Older local offsets are read again. A guess: about ten commits.
 const READ_AGE_MAX: Duration = Duration::from_millis(50);
@@ -62,7 +62,7 @@ impl<'a> Writer<'a> {
     /// Returns the groups whose offsets `local_groups` need not read again.
     pub async fn copy(
         &self,
-        lanes: &Lanes,
+        clients: &ClientPool,
         image: &ClusterImage,
         groups: &[SourceGroup],
     ) -> BTreeSet<String> {
@@ -85,26 +85,26 @@ impl<'a> Writer<'a> {
         for ((broker, _), groups) in &by_coordinator {
             batches.extend(groups.chunks(GROUPS_PER_READ).map(|groups| (*broker, groups)));
         }
-        let copy = async |lane: &Lane, (broker, groups): (i32, &[&SourceGroup])| {
-            self.copy_batch(lane, broker, groups).await
+        let copy = async |client: &PooledClient, (broker, groups): (i32, &[&SourceGroup])| {
+            self.copy_batch(client, broker, groups).await
         };
-        lanes.for_each(batches, copy).await;
+        clients.for_each(batches, copy).await;
         self.finished.take()
     }
 
-    async fn copy_batch(&self, lane: &Lane, broker: i32, mut groups: &[&SourceGroup]) {
+    async fn copy_batch(&self, client: &PooledClient, broker: i32, mut groups: &[&SourceGroup]) {
         while !groups.is_empty() && !self.has_failed(broker) {
             let ids: Vec<&str> = groups.iter().map(|group| group.id.as_str()).collect();
-            let mut answers = match lane.cluster.find_commits(broker, groups[0].kind, &ids).await {
+            let mut answers = match client.cluster.find_commits(broker, groups[0].kind, &ids).await {
                 Ok(answers) => answers,
-                Err(error) => return self.give_up(lane, broker, None, &error).await,
+                Err(error) => return self.give_up(client, broker, None, &error).await,
             };
             let read_at = reactor::now();
             while let Some((group, rest)) = groups.split_first() {
                 groups = rest;
                 let began = reactor::now();
                 let copied = match answers.remove(&group.id) {
-                    Some(Ok(found)) => self.copy_group(lane, broker, group, found).await,
+                    Some(Ok(found)) => self.copy_group(client, broker, group, found).await,
                     Some(Err(error)) => Err(error),
                     None => Err(AskError::Incomplete {
                         what: "OffsetFetch",
@@ -114,7 +114,7 @@ impl<'a> Writer<'a> {
                 if let Err(error) = copied {
                     if error.is_lost_connection() || reactor::now().saturating_since(began) >= SLOW_FAILURE {
                         let named = (!error.is_lost_connection()).then_some(group.id.as_str());
-                        return self.give_up(lane, broker, named, &error).await;
+                        return self.give_up(client, broker, named, &error).await;
                     }
                     self.round
                         .outcome()
@@ -134,15 +134,15 @@ impl<'a> Writer<'a> {
     }
 
     /// `group` is the one that the error may name.
-    async fn give_up(&self, lane: &Lane, broker: i32, group: Option<&str>, error: &AskError) {
+    async fn give_up(&self, client: &PooledClient, broker: i32, group: Option<&str>, error: &AskError) {
         self.failed_brokers.borrow_mut().insert(broker);
         self.round.outcome().fail_here(group, error);
-        let _broker_may_have_a_new_address = lane.cluster.refresh().await;
+        let _broker_may_have_a_new_address = client.cluster.refresh().await;
     }
 
     async fn copy_group(
         &self,
-        lane: &Lane,
+        client: &PooledClient,
         broker: i32,
         group: &SourceGroup,
         found: FoundCommits,
@@ -184,7 +184,7 @@ impl<'a> Writer<'a> {
         if commits.is_empty() {
             return Ok(());
         }
-        lane.commit(broker, group.kind, &group.id, &commits).await?;
+        client.commit(broker, group.kind, &group.id, &commits).await?;
         if let Some(state) = self.states.borrow_mut().get_mut(&group.id) {
             for id in topic_ids {
                 state.confirm(id, Timestamp(reactor::wall_ms()));
@@ -224,7 +224,7 @@ impl<'a> Writer<'a> {
             };
             (target.id, offsets)
         });
-        let look = Look {
+        let snapshot = GroupSnapshot {
             now: Timestamp(reactor::wall_ms()),
             retention_ms: (group.kind != GroupType::Share).then_some(round.retention_ms),
             has_members: self
@@ -239,7 +239,7 @@ impl<'a> Writer<'a> {
         let state = states.entry(group.id.clone());
         let state = state.or_insert_with(|| GroupState::new(round.notes.names(&group.id)));
         let was_moved = state.is_moved();
-        let writes = state.decide(&look);
+        let writes = state.decide(&snapshot);
         let (link, id) = (round.link.name.as_str(), group.id.as_str());
         match (was_moved, state.is_moved()) {
             (false, true) => tracing::info!(
@@ -254,13 +254,13 @@ impl<'a> Writer<'a> {
             ),
             _ => {}
         }
-        if !look.has_members && !state.is_moved() {
+        if !snapshot.has_members && !state.is_moved() {
             let mut outcome = round.outcome();
             outcome.copied_count += 1;
             let is_marked = |topic: &TopicOffsets| topic.local.values().any(|commit| commit.copied.is_some());
             outcome.has_unmarked_copies |=
-                group.kind != GroupType::Share && !look.topics.values().all(is_marked);
-            if look.has_pending_commit {
+                group.kind != GroupType::Share && !snapshot.topics.values().all(is_marked);
+            if snapshot.has_pending_commit {
                 let problem = local_problem(&format!("group {id} has a commit that has not ended"));
                 outcome.confine(id, group.offsets.keys(), |outcome| outcome.delay(problem));
             }

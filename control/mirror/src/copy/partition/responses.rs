@@ -9,7 +9,7 @@ use types::{ErrorCode, LeaderEpoch, Offset};
 use super::{PartitionCopy, State};
 use crate::copy::message::{Action, MirrorLog, NeedsLog, Response};
 use crate::copy::problems;
-use crate::copy::run::{Obstacle, Run};
+use crate::copy::run::{BatchRun, UnusableBatch};
 use crate::planted::{self, Bug};
 
 /// How long the source must lack the mirror's history before the partition stops for good. The broker asks another broker of the source
@@ -82,18 +82,18 @@ impl PartitionCopy {
         if delete_retention.is_some() && self.needs_last_timestamp() {
             return Err(NeedsLog);
         }
-        let (from, end, own_epoch) = (self.fetch_offset(), self.log.end, self.terms.leader_epoch);
-        let found = Run::find(records, from, own_epoch).and_then(|run| {
+        let (from, end, own_epoch) = (self.fetch_offset(), self.log.end, self.leadership.leader_epoch);
+        let found = BatchRun::find(records, from, own_epoch).and_then(|run| {
             match run.base_offset < end && log.has_had_records() && planted::is(Bug::SourceDivergenceIgnored)
             {
-                true => Run::find(records, run.first_end, own_epoch),
+                true => BatchRun::find(records, run.first_end, own_epoch),
                 false => Ok(run),
             }
         });
         match found {
-            Err(obstacle) => {
+            Err(unusable) => {
                 self.freshness.handle_source_end(high_watermark);
-                self.handle_obstacle(now, obstacle);
+                self.handle_unusable_batch(now, unusable);
             }
             Ok(run) if !log.has_had_records() && run.base_offset.min(from) != end => {
                 self.actions
@@ -124,13 +124,15 @@ impl PartitionCopy {
         Ok(())
     }
 
-    fn handle_obstacle(&mut self, now: Instant, obstacle: Obstacle) {
+    fn handle_unusable_batch(&mut self, now: Instant, unusable: UnusableBatch) {
         let offset = self.fetch_offset();
-        let problem = match obstacle {
-            Obstacle::NoBatch => problems::unexpected(&format!("sends no whole batch for offset {offset}")),
-            Obstacle::OldFormat => problems::old_format(offset),
-            Obstacle::Malformed(why) => problems::corrupt(offset, &why),
-            Obstacle::EpochAhead(epoch) => {
+        let problem = match unusable {
+            UnusableBatch::NoBatch => {
+                problems::unexpected(&format!("sends no whole batch for offset {offset}"))
+            }
+            UnusableBatch::OldFormat => problems::old_format(offset),
+            UnusableBatch::Malformed(why) => problems::corrupt(offset, &why),
+            UnusableBatch::EpochAhead(epoch) => {
                 self.keep_ahead_of(epoch);
                 problems::local(&format!(
                     "waits for a leader epoch above the source's epoch {epoch}"

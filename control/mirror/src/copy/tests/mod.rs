@@ -9,7 +9,7 @@ use types::{ErrorCode, LeaderEpoch, Offset};
 use uuid::Uuid;
 
 use self::world::{Source, TOPIC_ID, World};
-use super::{Action, Ask, NeedsLog, Response};
+use super::{Action, NeedsLog, Response, SourceRequest};
 use crate::ProblemKind;
 use crate::planted::{self, Bug};
 
@@ -167,7 +167,7 @@ fn a_source_that_is_only_behind_has_not_diverged() {
     let (start, end) = (Offset::ZERO, Offset(30));
     world.respond(Response::Offsets { start, end }, &[]);
     let (epoch, end) = (LeaderEpoch(0), Offset::MAX);
-    assert_eq!(world.copy.ask(16), Some(Ask::EpochEnd(epoch)));
+    assert_eq!(world.copy.ask(16), Some(SourceRequest::EpochEnd(epoch)));
     world.respond(Response::EpochEnd { epoch, end }, &[]);
     world.run(2);
     world.assert_equal();
@@ -214,7 +214,7 @@ fn a_source_may_lack_epochs_and_topic_ids() {
     let mut world = copied(1);
     world.copy.handle_route(world.now, Uuid::nil(), LeaderEpoch::NONE);
     for fetch_version in [10, 16] {
-        let Some(Ask::Fetch(position)) = world.copy.ask(fetch_version) else {
+        let Some(SourceRequest::Fetch(position)) = world.copy.ask(fetch_version) else {
             panic!("no fetch in v{fetch_version}");
         };
         assert_eq!(

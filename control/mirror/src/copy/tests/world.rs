@@ -9,7 +9,9 @@ use reactor::Instant;
 use types::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 use uuid::Uuid;
 
-use crate::copy::{Action, Ask, LogFacts, MirrorLog, PartitionCopy, Response, Terms, Truncation};
+use crate::copy::{
+    Action, Leadership, LogFacts, MirrorLog, PartitionCopy, Response, SourceRequest, Truncation,
+};
 
 pub const TOPIC_ID: Uuid = Uuid::from_u128(1);
 const OWN_EPOCH: LeaderEpoch = LeaderEpoch(1_000);
@@ -64,14 +66,14 @@ impl Source {
     }
 
     /// A fetch gets two batches and a part of the third.
-    fn answer(&self, ask: Ask) -> (Response, Vec<u8>) {
+    fn answer(&self, ask: SourceRequest) -> (Response, Vec<u8>) {
         let position = match ask {
-            Ask::Fetch(position) => position,
-            Ask::Offsets => {
+            SourceRequest::Fetch(position) => position,
+            SourceRequest::Offsets => {
                 let (start, end) = (self.start, self.end);
                 return (Response::Offsets { start, end }, Vec::new());
             }
-            Ask::EpochEnd(asked) => {
+            SourceRequest::EpochEnd(asked) => {
                 let found = self.epochs.end_offset_of(asked, self.end);
                 let (epoch, end) = found.unwrap_or((LeaderEpoch::NONE, Offset::NONE));
                 return (Response::EpochEnd { epoch, end }, Vec::new());
@@ -170,7 +172,7 @@ pub struct World {
     pub actions: Vec<Action>,
 }
 
-const TERMS: Terms = Terms {
+const LEADERSHIP: Leadership = Leadership {
     leader_epoch: OWN_EPOCH,
     source_topic_id: TOPIC_ID,
     created_ms: CREATED_MS,
@@ -184,7 +186,7 @@ impl World {
             fetch_version: 16,
             source: Source::new(TOPIC_ID, LeaderEpoch(0)),
             log: Log::default(),
-            copy: PartitionCopy::new(Instant::default(), CREATED_MS, TERMS, None),
+            copy: PartitionCopy::new(Instant::default(), CREATED_MS, LEADERSHIP, None),
             has_stuck_follower: false,
             actions: Vec::new(),
         };
@@ -198,7 +200,7 @@ impl World {
 
     /// Another broker leads the mirror, and knows only the log.
     pub fn elect(&mut self) {
-        self.copy = PartitionCopy::new(self.now, self.wall_ms(), TERMS, None);
+        self.copy = PartitionCopy::new(self.now, self.wall_ms(), LEADERSHIP, None);
         self.copy.handle_log(self.log.facts());
         let last = self.log.batches.last();
         self.copy
@@ -207,7 +209,7 @@ impl World {
 
     /// The link is paused for this time.
     pub fn pause(&mut self, duration: Duration) {
-        self.copy = PartitionCopy::new(self.now, self.wall_ms(), TERMS, Some(&self.copy));
+        self.copy = PartitionCopy::new(self.now, self.wall_ms(), LEADERSHIP, Some(&self.copy));
         self.copy.handle_log(self.log.facts());
         self.now += duration;
     }

@@ -55,7 +55,7 @@ fn source(inherited: Pairs<'_>, own: Pairs<'_>) -> Vec<SourceConfig> {
     configs.collect()
 }
 
-fn omitted(carried: &Carried) -> Vec<&str> {
+fn omitted(carried: &MirrorConfigs) -> Vec<&str> {
     let names = carried.omissions.iter();
     let mut names: Vec<&str> = names.map(|one| one.what.trim_start_matches("config ")).collect();
     names.sort_unstable();
@@ -73,9 +73,9 @@ fn equal_values_and_tuning_make_no_override_but_for_retention() {
     ];
     assert_eq!(
         rules("").carry("t", &source(&inherited, &[]), NEW),
-        Carried {
+        MirrorConfigs {
             followed: pinned(&[]),
-            ..Carried::default()
+            ..MirrorConfigs::default()
         }
     );
 }

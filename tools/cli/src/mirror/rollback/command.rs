@@ -51,7 +51,7 @@ impl Rollback {
             if self.discard {
                 Box::pin(self.follow_again(&scope)).await
             } else if scope.topics.is_empty() {
-                Err(super::obstacle(format!(
+                Err(super::rejection(format!(
                     "nothing to roll back: these topics of link {} are not promoted",
                     self.link
                 )))

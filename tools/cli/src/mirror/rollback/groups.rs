@@ -7,8 +7,8 @@ use mirror::rollback::{ID_PREFIX, Translation};
 use operations::listed;
 use types::{ErrorCode, LeanCollect};
 
-use super::obstacle;
 use super::prepare::TopicPair;
+use super::rejection;
 use super::scope::Scope;
 use crate::{CliError, output};
 
@@ -85,7 +85,7 @@ pub async fn translate(
     pairs: &[TopicPair<'_>],
 ) -> Result<GroupsOutcome, CliError> {
     let (selection, mut outcome) = (
-        scope.link.selection().map_err(obstacle)?,
+        scope.link.selection().map_err(rejection)?,
         GroupsOutcome::default(),
     );
     let pairs: BTreeMap<&str, &TopicPair<'_>> = pairs
@@ -199,7 +199,7 @@ pub async fn rewind(scope: &Scope<'_>) -> Result<(), CliError> {
             .map(|group| &group.id),
     );
     if !active.is_empty() {
-        return Err(obstacle(format!(
+        return Err(rejection(format!(
             "stop the members of {} first: they may have read records that would be removed",
             listed("group", &active)
         )));

@@ -12,6 +12,6 @@ mod transfer;
 
 pub use command::Rollback;
 
-fn obstacle(text: String) -> crate::CliError {
+fn rejection(text: String) -> crate::CliError {
     operations::Error::Mirror(text).into()
 }

@@ -15,7 +15,7 @@ use types::ErrorCode;
 
 use super::scope::Scope;
 use super::transfer::Gap;
-use super::{groups, obstacle};
+use super::{groups, rejection};
 use crate::copy::destination;
 use crate::{CliError, output};
 
@@ -72,7 +72,7 @@ pub async fn pairs<'a>(
         let there = match old.topic(name).await {
             Ok(there) if promoted.has_source(there.id) => there,
             Ok(_) | Err(AskError::NoTopic { .. }) => {
-                return Err(obstacle(format!(
+                return Err(rejection(format!(
                     "the old cluster has deleted topic {name}; bring it back with `ringlog copy`, and name the others with --topic"
                 )));
             }
@@ -153,7 +153,7 @@ async fn find_progress(
             found.push(progress);
             continue;
         };
-        return Err(obstacle(format!("cannot roll back {name}-{index}: {reason}")));
+        return Err(rejection(format!("cannot roll back {name}-{index}: {reason}")));
     }
     Ok(found)
 }

@@ -10,7 +10,7 @@ use operations::listed;
 use operations::mirror::{Status, ask};
 use types::{ErrorCode, LeanCollect};
 
-use super::obstacle;
+use super::rejection;
 use crate::{CliError, output};
 
 const ASK_EVERY: Duration = Duration::from_millis(200);
@@ -90,7 +90,7 @@ impl<'a> Scope<'a> {
         if !self.named.is_empty() {
             return Ok(());
         }
-        let selection = self.link.selection().map_err(obstacle)?;
+        let selection = self.link.selection().map_err(rejection)?;
         let mut local = self.cluster.topics(None).await?;
         let linked = Status::of(&self.link.name, &[])
             .only_link(self.cluster)
@@ -125,7 +125,7 @@ impl<'a> Scope<'a> {
             Ok(None)
         });
         match asked.await? {
-            Some(broker) => Err(obstacle(format!(
+            Some(broker) => Err(rejection(format!(
                 "broker {broker} has a version without rollbacks; upgrade it first"
             ))),
             None => Ok(()),

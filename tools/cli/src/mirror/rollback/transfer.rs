@@ -11,8 +11,8 @@ use engine::batch::BatchError;
 use reactor::join_all;
 
 use super::groups::LocalGroup;
-use super::obstacle;
 use super::prepare::TopicPair;
+use super::rejection;
 use super::scope::Scope;
 use crate::CliError;
 use crate::copy::repack::{BATCH_BYTES_DEFAULT, Load, Repacker, Round};
@@ -79,7 +79,7 @@ impl Transfer<'_> {
         for ((index, progress), end) in (0..).zip(&mut pair.progress).zip(ends) {
             let (next, start) = (progress.next, starts.get(&index).copied().unwrap_or(0).min(*end));
             if next > *end {
-                return Err(obstacle(format!(
+                return Err(rejection(format!(
                     "{name}-{index} has lost records: it ends at offset {end}, and not at {next} or later"
                 )));
             }
@@ -138,7 +138,7 @@ impl Transfer<'_> {
             for there in stored? {
                 let gap = progress.old_end()..there.start;
                 if gap.end < gap.start {
-                    return Err(obstacle(format!(
+                    return Err(rejection(format!(
                         "the old cluster has not confirmed the offset of a batch in {}-{index}",
                         key.0
                     )));
@@ -174,7 +174,7 @@ impl Transfer<'_> {
     }
 }
 
-/// What the old cluster has between appended batches. Each range reaches from the first to the last such record.
+/// The records that the old cluster has between appended batches. Each range reaches from the first to the last such record.
 #[derive(Default)]
 pub struct Gap {
     /// Records of other producers.
@@ -228,7 +228,7 @@ async fn advance(
     let (before, deadline) = (positions(reader), reactor::now() + cluster.timeout() * 2);
     while positions(reader) == before {
         if reactor::now() > deadline {
-            return Err(obstacle(format!(
+            return Err(rejection(format!(
                 "{} sends no further records",
                 cluster.bootstrap()
             )));

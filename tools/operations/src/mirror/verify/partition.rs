@@ -232,7 +232,7 @@ impl PartitionPair<'_> {
     }
 }
 
-/// Of a batch. The CRC covers its records, timestamps and producer, but not its offset.
+/// The checksum of a batch. The CRC covers its records, timestamps and producer, but not its offset.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Checksum {
     first: i64,

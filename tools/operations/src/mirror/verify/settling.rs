@@ -1,7 +1,7 @@
 //! Tells the link's delay from a difference.
 //!
 //! Under load, the two clusters may never show the same value at once. So a value of the mirror is accepted when it lies between the
-//! lowest and the highest that the source has shown since the first look. Subjects that appear later are not compared.
+//! lowest and the highest that the source has shown since the first snapshot. Subjects that appear later are not compared.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ pub enum Subject {
 /// The values of both clusters. `None`: the cluster lacks the subject.
 pub type Values = BTreeMap<Subject, [Option<i64>; 2]>;
 
-/// The subjects that have differed in each look so far.
+/// The subjects that have differed in each snapshot so far.
 pub struct Unsettled(Vec<Watched>);
 
 struct Watched {

@@ -1,4 +1,4 @@
-//! One look at the topics, log bounds, group offsets and ACLs of both clusters.
+//! One snapshot of the topics, log bounds, group offsets and ACLs of both clusters.
 //!
 //! The mirror is always asked first. Otherwise it could seem to be ahead of its source.
 

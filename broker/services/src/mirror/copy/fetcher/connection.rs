@@ -13,7 +13,7 @@ use std::time::Duration;
 use engine::batch::Batches;
 use kafka_protocol::messages::FetchRequest;
 use kafka_protocol::messages::fetch_request::FetchPartition;
-use mirror::copy::{Ask, FetchSize, Position, Response, problems};
+use mirror::copy::{FetchSize, Position, Response, SourceRequest, problems};
 use mirror::{FETCH_VERSION_MIN, Problem};
 use net::client::{Client, ClientError};
 use net::fetch::{ConsumerFetchResponse, ConsumerFetchedPartition, to_i32};
@@ -30,7 +30,7 @@ use crate::mirror::source::{connect_to_broker, problem_of};
 
 /// `max.wait.ms`, as Kafka's consumers have it. A new partition waits at most so long for the next fetch.
 const WAIT_MS: i32 = 500;
-/// The same while a partition waits for the next fetch, or for its first response.
+/// `max.wait.ms` while a partition waits for the next fetch, or for its first response.
 const SHORT_WAIT_MS: i32 = 5;
 /// If nothing else is to be fetched, a busy partition gets this time to stay in the session. A guess: about an fsync and its replication.
 const BUSY_WAIT: Duration = Duration::from_millis(20);
@@ -52,7 +52,7 @@ const SILENT_AFTER: Duration = Duration::from_secs(5);
 const FETCH_TIMEOUT: Duration = Duration::from_secs(30);
 /// A former leader without contact to its controller goes on answering. Only Metadata shows its successor.
 const ROUTE_CHECK_EVERY: Duration = Duration::from_secs(30);
-/// The same for fetches by name, which do not notice that a topic has another id.
+/// The interval of Metadata requests for fetches by name, which do not notice that a topic has another id.
 const ID_CHECK_EVERY: Duration = Duration::from_secs(5);
 
 struct Connection<'a> {
@@ -175,7 +175,7 @@ impl Connection<'_> {
             let (mut wanted, mut has_lookup) = (None, false);
             if let Some(entry) = self.fetcher.entry(&key) {
                 match entry.ask(version_max) {
-                    Some(Ask::Fetch(position)) => wanted = Some(self.member_of(&entry, position)),
+                    Some(SourceRequest::Fetch(position)) => wanted = Some(self.member_of(&entry, position)),
                     ask => {
                         entry.left_session();
                         has_lookup = ask.is_some();

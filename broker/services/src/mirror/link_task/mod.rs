@@ -10,17 +10,17 @@
 //! | `promotions`, `failovers` | gather the evidence for `mirror::promotion` and `mirror::failover`, and complete them |
 //! | `strays` | watches the source for writes to promoted topics |
 //! | `source_ends` | asks the source for the ends of its logs |
-//! | `board` | what the loops have found, for the status, the metrics and `/health` |
+//! | `reports` | what the loops have found, for the status, the metrics and `/health` |
 
-mod board;
 mod failovers;
 mod promotions;
+mod reports;
 mod rounds;
 pub(super) mod source_ends;
 mod strays;
 mod supervisor;
 mod task;
 
-pub use board::Board;
+pub use reports::LinkReports;
 pub use supervisor::supervise;
-pub use task::Upkeep;
+pub use task::LinkTask;

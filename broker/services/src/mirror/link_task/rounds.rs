@@ -8,8 +8,8 @@ use mirror::{GroupsStatus, Problem, TopicProblem};
 use reactor::sync::Notify;
 use types::LeanCollect;
 
-use super::board::Part;
-use super::task::{Upkeep, View};
+use super::reports::Subtask;
+use super::task::{LinkTask, LinkView};
 use crate::mirror::catalog::{self, AccessOutcome, ConfigRefresh, TopicsOutcome};
 use crate::mirror::groups::{GroupCopier, GroupsOutcome};
 use crate::mirror::host::Host;
@@ -21,13 +21,13 @@ pub(super) const METADATA_INTERVAL: Duration = Duration::from_secs(5);
 /// For configs, ACLs and quotas. Redpanda's mirror has the same.
 const SETTINGS_INTERVAL: Duration = Duration::from_secs(30);
 
-pub async fn copy_topics(host: &Host, upkeep: &Upkeep) {
+pub async fn copy_topics(host: &Host, link_task: &LinkTask) {
     let (mut kept, mut last) = (None, TopicsOutcome::default());
     let mut backoff = AdoptionBackoff::default();
     let mut configs_due_at = reactor::now();
     loop {
-        let (view, began) = (upkeep.view(), reactor::now());
-        if upkeep.are_configs_due.take() {
+        let (view, began) = (link_task.view(), reactor::now());
+        if link_task.are_configs_due.take() {
             configs_due_at = began;
         }
         let are_configs_due = began >= configs_due_at;
@@ -42,9 +42,9 @@ pub async fn copy_topics(host: &Host, upkeep: &Upkeep) {
                     configs_due_at = began + host.interval(SETTINGS_INTERVAL);
                 }
                 let refreshed = outcome.current.intersection(&view.promoting);
-                upkeep.rounds.borrow_mut().configs =
+                link_task.rounds.borrow_mut().configs =
                     refreshed.map(|name| (name.clone(), began)).lean_collect();
-                upkeep.rounds.borrow_mut().leaves_topics_behind = !outcome.unmirrored.is_empty();
+                link_task.rounds.borrow_mut().leaves_topics_behind = !outcome.unmirrored.is_empty();
                 outcome.inherit(&last);
                 last = outcome;
                 None
@@ -58,21 +58,21 @@ pub async fn copy_topics(host: &Host, upkeep: &Upkeep) {
         let mut problems = last.problems();
         problems.retain(|found| failure.is_none() || found.topic.is_some());
         problems.extend(failure);
-        host.board
-            .report(&view.link, Part::Topics, problems, Some(last.omissions()));
-        pause(host, &upkeep.topics_due, METADATA_INTERVAL).await;
+        host.reports
+            .report(&view.link, Subtask::Topics, problems, Some(last.omissions()));
+        pause(host, &link_task.topics_due, METADATA_INTERVAL).await;
     }
 }
 
 async fn topics_round(
     host: &Host,
-    view: &View,
+    view: &LinkView,
     kept: &mut Option<Cluster>,
     configs: ConfigRefresh,
     backoff: &mut AdoptionBackoff,
 ) -> Result<TopicsOutcome, Problem> {
     let source = host.source(&view.link, kept.take()).await?;
-    let topics = catalog::survey(&source, &view.link).await?;
+    let topics = catalog::list_source_topics(&source, &view.link).await?;
     let syncing = catalog::sync_topics(
         &host.main, &host.node, &source, &view.link, &topics, configs, backoff,
     );
@@ -81,31 +81,32 @@ async fn topics_round(
     Ok(outcome)
 }
 
-pub async fn copy_access(host: &Host, upkeep: &Upkeep) {
+pub async fn copy_access(host: &Host, link_task: &LinkTask) {
     let mut kept = None;
     loop {
-        let (view, began) = (upkeep.view(), reactor::now());
+        let (view, began) = (link_task.view(), reactor::now());
         let (problems, omissions, is_complete) = match access_round(host, &view, &mut kept).await {
             Ok(outcome) => (outcome.problems, Some(outcome.omissions), outcome.is_complete),
             Err(problem) => (vec![of_link(problem)], None, false),
         };
         // An outage is no result: a promotion would end without the last changes of ACLs.
         if kept.is_some() {
-            upkeep.rounds.borrow_mut().access = Some(began);
+            link_task.rounds.borrow_mut().access = Some(began);
         }
-        host.board.report(&view.link, Part::Access, problems, omissions);
+        host.reports
+            .report(&view.link, Subtask::Access, problems, omissions);
         let interval = if is_complete {
             SETTINGS_INTERVAL
         } else {
             METADATA_INTERVAL
         };
-        pause(host, &upkeep.access_due, interval).await;
+        pause(host, &link_task.access_due, interval).await;
     }
 }
 
 async fn access_round(
     host: &Host,
-    view: &View,
+    view: &LinkView,
     kept: &mut Option<Cluster>,
 ) -> Result<AccessOutcome, Problem> {
     let source = host.source(&view.link, kept.take()).await?;
@@ -117,28 +118,33 @@ async fn access_round(
 /// A failover interrupts the running round, and clamps only when the round's commits have ended. Timeline of the loss otherwise: a round
 /// reads offset 120 from the source. The failover finds offset 90 here, and the log ends at 100. The round commits 120, and the group
 /// skips the first 20 new records. A later round knows of the failover, and writes nothing for its topics.
-pub async fn copy_groups(host: &Host, upkeep: &Upkeep) {
+pub async fn copy_groups(host: &Host, link_task: &LinkTask) {
     let (mut copier, mut local) = (GroupCopier::default(), None);
     loop {
         copier.settle().await;
-        let before = upkeep.view();
-        upkeep.settled.replace(before.failing_over.clone());
+        let before = link_task.view();
+        link_task.settled.replace(before.failing_over.clone());
         let is_outdated =
-            |view: &View| !view.reads_as(&before) || !view.failing_over.is_subset(&before.failing_over);
-        let rounds = groups_rounds(host, upkeep, &mut copier, &mut local);
-        upkeep.read_until(is_outdated, rounds).await;
+            |view: &LinkView| !view.reads_as(&before) || !view.failing_over.is_subset(&before.failing_over);
+        let rounds = groups_rounds(host, link_task, &mut copier, &mut local);
+        link_task.read_until(is_outdated, rounds).await;
     }
 }
 
-async fn groups_rounds(host: &Host, upkeep: &Upkeep, copier: &mut GroupCopier, local: &mut Option<Cluster>) {
+async fn groups_rounds(
+    host: &Host,
+    link_task: &LinkTask,
+    copier: &mut GroupCopier,
+    local: &mut Option<Cluster>,
+) {
     let mut kept = None;
     loop {
-        let (view, began) = (upkeep.view(), reactor::now());
+        let (view, began) = (link_task.view(), reactor::now());
         let (problems, omissions) = match groups_round(host, &view, copier, local, &mut kept).await {
             Ok(outcome) => {
                 let complete_since = outcome.has_all_topics().then_some(began);
                 if outcome.is_complete {
-                    let mut rounds = upkeep.rounds.borrow_mut();
+                    let mut rounds = link_task.rounds.borrow_mut();
                     rounds.groups = Some(began);
                     rounds.lacking_offsets = outcome.lacking_topics;
                 }
@@ -149,20 +155,21 @@ async fn groups_rounds(host: &Host, upkeep: &Upkeep, copier: &mut GroupCopier, l
                     in_both_clusters: outcome.in_both_clusters,
                     held_back_by: outcome.held_back_by,
                 };
-                host.board.set_groups(&view.link, groups, complete_since);
+                host.reports.set_groups(&view.link, groups, complete_since);
                 (outcome.problems, Some(outcome.omissions))
             }
             Err(problem) => (vec![problem], None),
         };
         let problems = problems.into_iter().map(of_link).collect();
-        host.board.report(&view.link, Part::Groups, problems, omissions);
-        pause(host, &upkeep.groups_due, GROUPS_INTERVAL).await;
+        host.reports
+            .report(&view.link, Subtask::Groups, problems, omissions);
+        pause(host, &link_task.groups_due, GROUPS_INTERVAL).await;
     }
 }
 
 async fn groups_round(
     host: &Host,
-    view: &View,
+    view: &LinkView,
     copier: &mut GroupCopier,
     local: &mut Option<Cluster>,
     kept: &mut Option<Cluster>,

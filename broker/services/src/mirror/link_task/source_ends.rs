@@ -27,9 +27,9 @@ pub enum Isolation {
 }
 
 /// A topic, the number of a partition, and its leader epoch.
-type Led<'a> = (&'a TopicName, i32, i32);
+type LedPartition<'a> = (&'a TopicName, i32, i32);
 
-pub struct Reading {
+pub struct ListedEnds {
     /// Topics that the source does not have are left out.
     pub ends: SourceEnds,
     /// A leader has not answered, so the caller connects anew.
@@ -37,7 +37,7 @@ pub struct Reading {
 }
 
 /// Asks at each isolation level in turn.
-pub async fn read(source: &Cluster, names: &[&str], levels: &[Isolation]) -> Result<Reading, Problem> {
+pub async fn read(source: &Cluster, names: &[&str], levels: &[Isolation]) -> Result<ListedEnds, Problem> {
     let metadata = source
         .metadata(Some(names))
         .await
@@ -51,9 +51,9 @@ pub async fn read_topics(
     source: &Cluster,
     topics: &[MetadataResponseTopic],
     levels: &[Isolation],
-) -> Reading {
+) -> ListedEnds {
     let mut found = SourceEnds::new();
-    let mut by_leader: BTreeMap<i32, Vec<Led<'_>>> = BTreeMap::new();
+    let mut by_leader: BTreeMap<i32, Vec<LedPartition<'_>>> = BTreeMap::new();
     for topic in topics {
         let Some(name) = &topic.name else { continue };
         let logs = match refused(format!("topic {}", &*name.0), topic.error_code, None) {
@@ -101,7 +101,7 @@ pub async fn read_topics(
             }
         }
     }
-    Reading {
+    ListedEnds {
         ends: found,
         has_lost_source,
     }
@@ -111,7 +111,7 @@ pub async fn read_topics(
 async fn ask_leader(
     source: &Cluster,
     leader: i32,
-    led: &[Led<'_>],
+    led: &[LedPartition<'_>],
     levels: &[Isolation],
 ) -> Option<Vec<(Isolation, ListOffsetsResponse)>> {
     let mut responses = Vec::new();
@@ -125,7 +125,7 @@ async fn ask_leader(
 }
 
 /// The leader epoch fences a deposed leader, whose end would look still.
-fn request(source: &Cluster, partitions: &[Led<'_>], level: Isolation) -> ListOffsetsRequest {
+fn request(source: &Cluster, partitions: &[LedPartition<'_>], level: Isolation) -> ListOffsetsRequest {
     let topics = partitions.chunk_by(|one, next| one.0 == next.0).map(|same| {
         let partitions = same.iter().map(|(_, index, leader_epoch)| {
             ListOffsetsPartition::default()

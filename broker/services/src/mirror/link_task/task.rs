@@ -18,8 +18,8 @@ use uuid::Uuid;
 use super::{failovers, promotions, rounds, strays};
 use crate::mirror::host::Host;
 
-pub struct Upkeep {
-    view: RefCell<Rc<View>>,
+pub struct LinkTask {
+    view: RefCell<Rc<LinkView>>,
     view_changed: Notify,
     /// Each ends the pause before the next round of its loop.
     pub(super) topics_due: Notify,
@@ -33,7 +33,7 @@ pub struct Upkeep {
 }
 
 /// The link in a recent image. It wakes the loops; they take their evidence from the newest image.
-pub(super) struct View {
+pub(super) struct LinkView {
     pub link: MirrorLink,
     pub topic_count: usize,
     pub promoting: BTreeSet<String>,
@@ -43,9 +43,9 @@ pub(super) struct View {
     pub is_promoted: bool,
 }
 
-impl Upkeep {
-    pub(super) fn new(view: View) -> Upkeep {
-        Upkeep {
+impl LinkTask {
+    pub(super) fn new(view: LinkView) -> LinkTask {
+        LinkTask {
             view: RefCell::new(Rc::new(view)),
             view_changed: Notify::new(),
             topics_due: Notify::new(),
@@ -63,18 +63,18 @@ impl Upkeep {
         self.begin_rounds();
     }
 
-    /// Like [`Upkeep::refresh`], but only the configs of topics that are being promoted are read.
+    /// Like [`LinkTask::refresh`], but only the configs of topics that are being promoted are read.
     pub(super) fn begin_rounds(&self) {
         for due in [&self.topics_due, &self.access_due, &self.groups_due] {
             due.notify_one();
         }
     }
 
-    pub(super) fn view(&self) -> Rc<View> {
+    pub(super) fn view(&self) -> Rc<LinkView> {
         self.view.borrow().clone()
     }
 
-    pub(super) fn follow(&self, view: View) {
+    pub(super) fn follow(&self, view: LinkView) {
         let before = self.view();
         // A promotion first needs the source's newest partitions.
         if !view.promoting.is_subset(&before.promoting) {
@@ -92,14 +92,18 @@ impl Upkeep {
         self.view_changed.notify_waiters();
     }
 
-    pub(super) async fn until(&self, condition: impl Fn(&View) -> bool) {
+    pub(super) async fn until(&self, condition: impl Fn(&LinkView) -> bool) {
         while !condition(&self.view()) {
             self.view_changed.notified().await;
         }
     }
 
     /// Runs `work`, which reads from the source, and drops it as soon as the view is `outdated`. It does not run while the link is paused.
-    pub(super) async fn read_until(&self, outdated: impl Fn(&View) -> bool, work: impl Future<Output = ()>) {
+    pub(super) async fn read_until(
+        &self,
+        outdated: impl Fn(&LinkView) -> bool,
+        work: impl Future<Output = ()>,
+    ) {
         let interruption = self.until(outdated);
         if self.view().link.is_paused {
             return interruption.await;
@@ -109,12 +113,12 @@ impl Upkeep {
     }
 
     /// Runs until it is aborted.
-    pub(super) async fn run(self: Rc<Upkeep>, host: Rc<Host>) {
-        let (upkeep, host) = (&*self, &*host);
+    pub(super) async fn run(self: Rc<LinkTask>, host: Rc<Host>) {
+        let (link_task, host) = (&*self, &*host);
         join_all([
-            upkeep.follow_source(host).boxed_local(),
-            rounds::copy_groups(host, upkeep).boxed_local(),
-            failovers::run(host, upkeep).boxed_local(),
+            link_task.follow_source(host).boxed_local(),
+            rounds::copy_groups(host, link_task).boxed_local(),
+            failovers::run(host, link_task).boxed_local(),
         ])
         .await;
     }
@@ -135,8 +139,8 @@ impl Upkeep {
     }
 }
 
-impl View {
-    pub fn of(image: &ClusterImage, link: MirrorLink) -> View {
+impl LinkView {
+    pub fn of(image: &ClusterImage, link: MirrorLink) -> LinkView {
         let (mut phases, mut promoting, mut failing_over) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
         for (topic, mark) in mirror_topics(image, &link.name) {
             phases.push(mark.phase);
@@ -146,7 +150,7 @@ impl View {
                 failing_over.insert(topic.id);
             }
         }
-        View {
+        LinkView {
             topic_count: phases.len(),
             has_promoted_topics: phases.iter().any(|phase| !phase.is_read_only()),
             is_promoted: mirror::status::is_promoted(&link, &phases),
@@ -157,8 +161,8 @@ impl View {
     }
 
     /// Whether both read the same things from the source, with the same connections.
-    pub fn reads_as(&self, other: &View) -> bool {
-        let reading = |view: &View| MirrorLink {
+    pub fn reads_as(&self, other: &LinkView) -> bool {
+        let reading = |view: &LinkView| MirrorLink {
             is_closed: false,
             bytes_per_second: None,
             ..view.link.clone()

@@ -13,14 +13,14 @@ use shard::replication::mirror::Removed;
 use types::{LeaderEpoch, PartitionId, TopicIdPartition};
 use uuid::Uuid;
 
-use super::entry::{Duty, Entry};
+use super::entry::{CopyRole, Entry};
 use super::link::Link;
 use super::worker::Worker;
 use super::{log, requests, summary};
 
-/// Follows the cluster image. A change of a config costs a look at each topic that has a mark. A change of a role costs
-/// a look at its partition.
-pub(super) struct Roster {
+/// Follows the cluster image. A change of a config costs a scan of each topic that has a mark. A change of a role costs
+/// a scan of its partition.
+pub(super) struct LedMirrors {
     pub worker: Rc<Worker>,
     /// The configs of all brokers, which hold the links and the stops.
     cluster_configs: RefCell<Option<Arc<ConfigMap>>>,
@@ -46,9 +46,9 @@ pub(super) fn led_epoch(shard: &Shard, image: &ClusterImage, key: &TopicIdPartit
     (leads && !shard.is_recovering(partition)).then_some(partition.leader_epoch)
 }
 
-impl Roster {
-    pub fn new(worker: Rc<Worker>) -> Roster {
-        Roster {
+impl LedMirrors {
+    pub fn new(worker: Rc<Worker>) -> LedMirrors {
+        LedMirrors {
             worker,
             cluster_configs: RefCell::default(),
             links: RefCell::default(),
@@ -80,7 +80,7 @@ impl Roster {
             };
             let known = before.remove(&found.id);
             let is_current = |known: &Topic| !have_links_changed && Arc::ptr_eq(&known.configs, configs);
-            let needs_look = !known.as_ref().is_some_and(is_current);
+            let needs_scan = !known.as_ref().is_some_and(is_current);
             let mut topic = known.unwrap_or_else(|| Topic {
                 name: found.name.clone(),
                 configs: configs.clone(),
@@ -88,7 +88,7 @@ impl Roster {
                 copied_bytes: Rc::default(),
                 entries: BTreeMap::new(),
             });
-            if needs_look {
+            if needs_scan {
                 let mark = mirror_mark(&image, &found.name).filter(|mark| mark.phase.is_read_only());
                 topic.mirror =
                     mark.and_then(|mark| Some((self.links.borrow().get(&mark.link_id)?.clone(), mark)));
@@ -155,14 +155,14 @@ impl Roster {
     }
 }
 
-/// The balancer changes its state with each move. That must not cost a look at all mirror partitions.
+/// The balancer changes its state with each move. That must not cost a scan of all mirror partitions.
 fn without_balance_state(configs: Option<&Arc<ConfigMap>>) -> impl Iterator<Item = (&String, &String)> {
     let entries = configs.into_iter().flat_map(|configs| configs.iter());
     entries.filter(|(name, _)| !name.starts_with(BALANCE_STATE_PREFIX))
 }
 
 /// Links and entries refer to each other.
-impl Drop for Roster {
+impl Drop for LedMirrors {
     fn drop(&mut self) {
         self.links.get_mut().values().for_each(|link| link.close());
     }
@@ -180,21 +180,21 @@ impl Topic {
                 .for_each(|ended| ended.retire());
         };
         let stop = mirror_stop(image, &link.settings.name, key);
-        let duty = Duty {
+        let role = CopyRole {
             epoch,
             copies: mark.phase.copies(),
             stop,
         };
         let earlier = self.entries.get(&key.partition);
-        if earlier.is_some_and(|known| known.duty == duty && Rc::ptr_eq(&known.link, link)) {
+        if earlier.is_some_and(|known| known.role == role && Rc::ptr_eq(&known.link, link)) {
             return;
         }
         if let Some(earlier) = earlier {
             earlier.retire();
         }
-        let entry = Entry::new(key, self, link, mark, duty);
+        let entry = Entry::new(key, self, link, mark, role);
         match stop {
-            _ if !duty.copies => {}
+            _ if !role.copies => {}
             Some(RecordedStop { stop, may_truncate }) => {
                 let (truncation, is_harmless) = entry.with(|copy| {
                     copy.handle_recorded_stop(stop);

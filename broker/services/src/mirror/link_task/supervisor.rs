@@ -10,19 +10,19 @@ use metadata::image::ClusterImage;
 use reactor::{Task, mailbox};
 use types::Offset;
 
-use super::task::{Upkeep, View};
+use super::task::{LinkTask, LinkView};
 use crate::mirror::host::Host;
 use crate::mirror::local;
 
 /// The session and the controller can change without a new image.
 const CONTROLLER_POLL: Duration = Duration::from_millis(500);
-/// Each look reads the marks of all topics. Images that arrive during this pause are looked at together.
+/// Each pass reads the marks of all topics. Images that arrive during this pause are looked at together.
 const IMAGE_PAUSE: Duration = Duration::from_millis(50);
 
-struct Running {
-    upkeep: Rc<Upkeep>,
+struct RunningTask {
+    link_task: Rc<LinkTask>,
     task: Task<()>,
-    /// Of the image that the upkeep knows.
+    /// The offset of the image that the link's task knows.
     offset: Offset,
 }
 
@@ -54,32 +54,46 @@ pub async fn supervise(host: Rc<Host>, mut images: mailbox::Receiver<()>) {
 }
 
 /// Ends the tasks of all other links. A task that has panicked is removed, too, so that it starts again.
-fn end_others(host: &Host, running: &mut BTreeMap<String, Running>, links: &[MirrorLink]) {
+fn end_others(host: &Host, running: &mut BTreeMap<String, RunningTask>, links: &[MirrorLink]) {
     running.retain(|name, one| {
-        let id = one.upkeep.view().link.id;
+        let id = one.link_task.view().link.id;
         let stays = !one.task.is_finished() && links.iter().any(|link| link.id == id);
         if !stays {
             one.task.abort();
-            host.upkeeps.borrow_mut().remove(name);
-            host.board.remove(name);
+            host.link_tasks.borrow_mut().remove(name);
+            host.reports.remove(name);
         }
         stays
     });
 }
 
-fn follow(host: &Rc<Host>, running: &mut BTreeMap<String, Running>, image: &ClusterImage, link: MirrorLink) {
+fn follow(
+    host: &Rc<Host>,
+    running: &mut BTreeMap<String, RunningTask>,
+    image: &ClusterImage,
+    link: MirrorLink,
+) {
     let (name, offset) = (link.name.clone(), image.position().offset);
     if running.get(&name).is_some_and(|one| one.offset == offset) {
         return;
     }
-    let view = View::of(image, link);
-    host.board.follow(&view);
+    let view = LinkView::of(image, link);
+    host.reports.follow(&view);
     if let Some(one) = running.get_mut(&name) {
         one.offset = offset;
-        return one.upkeep.follow(view);
+        return one.link_task.follow(view);
     }
-    let upkeep = Rc::new(Upkeep::new(view));
-    let task = reactor::spawn(upkeep.clone().run(host.clone()));
-    host.upkeeps.borrow_mut().insert(name.clone(), upkeep.clone());
-    running.insert(name, Running { upkeep, task, offset });
+    let link_task = Rc::new(LinkTask::new(view));
+    let task = reactor::spawn(link_task.clone().run(host.clone()));
+    host.link_tasks
+        .borrow_mut()
+        .insert(name.clone(), link_task.clone());
+    running.insert(
+        name,
+        RunningTask {
+            link_task,
+            task,
+            offset,
+        },
+    );
 }

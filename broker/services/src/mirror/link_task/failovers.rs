@@ -14,8 +14,8 @@ use reactor::Instant;
 use types::{LeaderEpoch, Offset};
 use uuid::Uuid;
 
-use super::board::Part;
-use super::task::Upkeep;
+use super::reports::Subtask;
+use super::task::LinkTask;
 use crate::mirror::host::Host;
 use crate::mirror::{groups, local, status};
 
@@ -38,27 +38,27 @@ struct Failovers {
 }
 
 /// A topic whose ends are final.
-struct Ended {
+struct EndedMirror {
     mirror: ObservedMirror,
     ends: Vec<Option<(LeaderEpoch, Offset)>>,
 }
 
-pub async fn run(host: &Host, upkeep: &Upkeep) {
+pub async fn run(host: &Host, link_task: &LinkTask) {
     loop {
-        upkeep.until(|view| !view.failing_over.is_empty()).await;
+        link_task.until(|view| !view.failing_over.is_empty()).await;
         let mut failovers = Failovers::default();
-        while !upkeep.view().failing_over.is_empty() {
-            let pause = failovers.advance(host, upkeep, &upkeep.view().link).await;
+        while !link_task.view().failing_over.is_empty() {
+            let pause = failovers.advance(host, link_task, &link_task.view().link).await;
             reactor::sleep(pause).await;
         }
-        host.board
-            .set_waits(&upkeep.view().link, Part::Failovers, Vec::new());
+        host.reports
+            .set_waits(&link_task.view().link, Subtask::Failovers, Vec::new());
     }
 }
 
 impl Failovers {
     /// Completes the topics whose ends are final. Returns the pause before the next attempt.
-    async fn advance(&mut self, host: &Host, upkeep: &Upkeep, link: &MirrorLink) -> Duration {
+    async fn advance(&mut self, host: &Host, link_task: &LinkTask, link: &MirrorLink) -> Duration {
         let began = reactor::now();
         let Some(image) = local::image(&host.main).await else {
             return BACKOFF;
@@ -70,8 +70,8 @@ impl Failovers {
             // The wait ends only with an answer that was asked for after its timeout.
             let waited = began.saturating_since(*self.seen_at.entry(mirror.id).or_insert(began));
             match failover::final_ends(&mirror, waited) {
-                Ok(ends) if upkeep.settled.borrow().contains(&mirror.id) => {
-                    ended.push(Ended { mirror, ends })
+                Ok(ends) if link_task.settled.borrow().contains(&mirror.id) => {
+                    ended.push(EndedMirror { mirror, ends })
                 }
                 Ok(_) => waits_for.push((mirror.name, COMMITS_IN_FLIGHT.to_owned())),
                 Err(reason) => waits_for.push((mirror.name, reason)),
@@ -84,7 +84,7 @@ impl Failovers {
         if let Err(reason) = &outcome {
             waits_for.extend(ended.into_iter().map(|topic| (topic.mirror.name, reason.clone())));
         }
-        host.board.set_waits(link, Part::Failovers, waits_for);
+        host.reports.set_waits(link, Subtask::Failovers, waits_for);
         if outcome.is_ok() { PAUSE } else { BACKOFF }
     }
 
@@ -94,10 +94,10 @@ impl Failovers {
         host: &Host,
         image: &ClusterImage,
         link: &MirrorLink,
-        ended: &[Ended],
+        ended: &[EndedMirror],
     ) -> Result<(), String> {
         let mut ends = BTreeMap::new();
-        for Ended { mirror, ends: known } in ended {
+        for EndedMirror { mirror, ends: known } in ended {
             for (partition, end) in mirror.partitions.iter().zip(known) {
                 ends.extend(end.map(|(_, end)| ((mirror.name.clone(), partition.index), end)));
             }
@@ -140,11 +140,11 @@ impl Failovers {
         host: &Host,
         image: &ClusterImage,
         link: &MirrorLink,
-        ended: &[Ended],
+        ended: &[EndedMirror],
     ) -> Result<(), String> {
         let stored = status::failover_reports(image, link);
         let mut notes = Vec::new();
-        for Ended { mirror, .. } in ended {
+        for EndedMirror { mirror, .. } in ended {
             let earlier = stored.get(&mirror.id).cloned().unwrap_or_default();
             let clamps = self.clamps.get(&mirror.name).map_or(&[][..], Vec::as_slice);
             let report = failover::report(mirror, earlier.clone(), clamps, ended.len());

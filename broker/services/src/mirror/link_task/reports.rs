@@ -1,28 +1,28 @@
-//! What the loops of each link have found. The status, the metrics, `/health` and the log show it.
+//! The latest result of each link's loops. The status, the metrics, `/health` and the log show it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::sync::{Mutex, MutexGuard};
 
 use config::MirrorLink;
-use mirror::{GroupsStatus, Omission, ProblemKind, StrayWrite, TopicProblem, UpkeepStatus, strays};
+use mirror::{GroupsStatus, LinkTaskStatus, Omission, ProblemKind, StrayWrite, TopicProblem, strays};
 use node::metrics::Snapshot;
 use reactor::Instant;
 use reactor::sync::lock;
 use types::printable;
 
-use super::task::View;
+use super::task::LinkView;
 
 /// Lines that one change writes to the log. A missing ACL can hit all topics at once, and the status lists them all.
 const LOGGED_MAX: usize = 10;
 
 /// By the name of the link. Empty unless this broker is the controller.
 #[derive(Default)]
-pub struct Board(Mutex<BTreeMap<String, Findings>>);
+pub struct LinkReports(Mutex<BTreeMap<String, LinkReport>>);
 
-/// A loop of the upkeep. Each replaces only its own findings.
+/// A loop of the link's task. Each replaces only its own findings.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Part {
+pub(super) enum Subtask {
     Topics,
     Access,
     Groups,
@@ -32,36 +32,36 @@ pub(super) enum Part {
 
 /// The stray writes of one topic.
 #[derive(Clone)]
-pub(super) struct Strays {
+pub(super) struct TopicStrayWrites {
     pub is_failover: bool,
     pub writes: Vec<StrayWrite>,
 }
 
 #[derive(Default)]
-struct Findings {
-    /// When the upkeep began on this broker.
+struct LinkReport {
+    /// When the link's task began on this broker.
     began: Instant,
     is_paused: bool,
     is_promoted: bool,
-    problems: BTreeMap<Part, Vec<TopicProblem>>,
-    omissions: BTreeMap<Part, Vec<Omission>>,
-    waits_for: BTreeMap<Part, Vec<(String, String)>>,
-    strays: BTreeMap<String, Strays>,
+    problems: BTreeMap<Subtask, Vec<TopicProblem>>,
+    omissions: BTreeMap<Subtask, Vec<Omission>>,
+    waits_for: BTreeMap<Subtask, Vec<(String, String)>>,
+    strays: BTreeMap<String, TopicStrayWrites>,
     groups: GroupsStatus,
     /// When the last complete round of groups began.
     groups_copied_at: Option<Instant>,
 }
 
-impl Board {
-    pub fn status(&self, link: &str) -> UpkeepStatus {
-        let status = |findings: &Findings| findings.status(reactor::now());
+impl LinkReports {
+    pub fn status(&self, link: &str) -> LinkTaskStatus {
+        let status = |report: &LinkReport| report.status(reactor::now());
         self.links().get(link).map(status).unwrap_or_default()
     }
 
     pub fn collect(&self, out: &mut Snapshot) {
-        for (link, findings) in self.links().iter() {
+        for (link, report) in self.links().iter() {
             let labels = [("link", link.as_str())];
-            let stray_counts = findings
+            let stray_counts = report
                 .strays
                 .values()
                 .map(|topic| strays::record_count(&topic.writes));
@@ -69,12 +69,12 @@ impl Board {
                 (
                     "mirror_paused",
                     "1 while the link is paused.",
-                    u64::from(findings.is_paused),
+                    u64::from(report.is_paused),
                 ),
                 (
                     "mirror_problems",
                     "Problems of the link and its topics, without those of single partitions.",
-                    findings.problems().len() as u64,
+                    report.problems().len() as u64,
                 ),
                 (
                     "mirror_stray_records",
@@ -85,9 +85,8 @@ impl Board {
                 out.gauge(name, help, &labels, value as f64);
             }
             // The source of a promoted link may be gone for good.
-            if !findings.is_promoted {
-                let age =
-                    reactor::now().saturating_since(findings.groups_copied_at.unwrap_or(findings.began));
+            if !report.is_promoted {
+                let age = reactor::now().saturating_since(report.groups_copied_at.unwrap_or(report.began));
                 out.gauge(
                     "mirror_group_offsets_age_seconds",
                     "Time since the last complete copy of the offsets of groups began.",
@@ -101,15 +100,15 @@ impl Board {
     /// For each link, one line about its problems and one about its stray writes.
     pub fn warnings(&self) -> String {
         let mut lines = String::new();
-        for (link, findings) in self.links().iter() {
-            let problems = findings.problems();
+        for (link, report) in self.links().iter() {
+            let problems = report.problems();
             let of_problems = problems
                 .first()
                 .map(|first| format!("{} problem(s), such as: {}", problems.len(), first.problem.cause));
-            let of_strays = findings.strays.values().next().map(|first| {
+            let of_strays = report.strays.values().next().map(|first| {
                 format!(
                     "stray writes in {} topic(s): {}",
-                    findings.strays.len(),
+                    report.strays.len(),
                     first.meaning()
                 )
             });
@@ -121,14 +120,14 @@ impl Board {
     }
 
     /// Adds the link if it is new.
-    pub(super) fn follow(&self, view: &View) {
+    pub(super) fn follow(&self, view: &LinkView) {
         let mut links = self.links();
-        let findings = links.entry(view.link.name.clone()).or_insert_with(|| Findings {
+        let report = links.entry(view.link.name.clone()).or_insert_with(|| LinkReport {
             began: reactor::now(),
-            ..Findings::default()
+            ..LinkReport::default()
         });
-        findings.is_paused = view.link.is_paused;
-        findings.is_promoted = view.is_promoted;
+        report.is_paused = view.link.is_paused;
+        report.is_promoted = view.is_promoted;
     }
 
     pub(super) fn remove(&self, link: &str) {
@@ -139,19 +138,19 @@ impl Board {
     pub(super) fn report(
         &self,
         link: &MirrorLink,
-        part: Part,
+        subtask: Subtask,
         problems: Vec<TopicProblem>,
         omissions: Option<Vec<Omission>>,
     ) {
-        self.change(link, |findings| {
+        self.change(link, |report| {
             // A cause may name an address or a time, which changes with each attempt.
             let key = |found: &TopicProblem| (found.topic.clone(), found.problem.kind);
-            let known = BTreeSet::from_iter(findings.problems().into_iter().map(key));
-            findings.problems.insert(part, problems);
-            findings
+            let known = BTreeSet::from_iter(report.problems().into_iter().map(key));
+            report.problems.insert(subtask, problems);
+            report
                 .omissions
-                .extend(omissions.map(|omissions| (part, omissions)));
-            let new = findings
+                .extend(omissions.map(|omissions| (subtask, omissions)));
+            let new = report
                 .problems()
                 .into_iter()
                 .filter(|found| !known.contains(&key(found)));
@@ -162,8 +161,8 @@ impl Board {
         });
     }
 
-    pub(super) fn set_waits(&self, link: &MirrorLink, part: Part, waits_for: Vec<(String, String)>) {
-        self.change(link, |findings| drop(findings.waits_for.insert(part, waits_for)));
+    pub(super) fn set_waits(&self, link: &MirrorLink, subtask: Subtask, waits_for: Vec<(String, String)>) {
+        self.change(link, |report| drop(report.waits_for.insert(subtask, waits_for)));
     }
 
     /// `complete_since`: when the round began, if it has copied everything.
@@ -173,23 +172,23 @@ impl Board {
         groups: GroupsStatus,
         complete_since: Option<Instant>,
     ) {
-        self.change(link, |findings| {
-            findings.groups = groups;
-            findings.groups_copied_at = complete_since.or(findings.groups_copied_at);
+        self.change(link, |report| {
+            report.groups = groups;
+            report.groups_copied_at = complete_since.or(report.groups_copied_at);
         });
     }
 
-    pub(super) fn strays(&self, link: &MirrorLink) -> BTreeMap<String, Strays> {
-        let strays = |findings: &Findings| findings.strays.clone();
+    pub(super) fn strays(&self, link: &MirrorLink) -> BTreeMap<String, TopicStrayWrites> {
+        let strays = |report: &LinkReport| report.strays.clone();
         self.links().get(&link.name).map(strays).unwrap_or_default()
     }
 
     /// Logs the topics whose alarm is new.
-    pub(super) fn set_strays(&self, link: &MirrorLink, found: BTreeMap<String, Strays>) {
-        self.change(link, |findings| {
+    pub(super) fn set_strays(&self, link: &MirrorLink, found: BTreeMap<String, TopicStrayWrites>) {
+        self.change(link, |report| {
             let new = found
                 .iter()
-                .filter(|(topic, _)| !findings.strays.contains_key(*topic));
+                .filter(|(topic, _)| !report.strays.contains_key(*topic));
             for (topic, topic_strays) in new.take(LOGGED_MAX) {
                 let record_count = strays::record_count(&topic_strays.writes);
                 let meaning = topic_strays.meaning();
@@ -200,22 +199,22 @@ impl Board {
                     "stray writes: {meaning}"
                 );
             }
-            findings.strays = found;
+            report.strays = found;
         });
     }
 
-    fn change(&self, link: &MirrorLink, change: impl FnOnce(&mut Findings)) {
-        if let Some(findings) = self.links().get_mut(&link.name) {
-            change(findings);
+    fn change(&self, link: &MirrorLink, change: impl FnOnce(&mut LinkReport)) {
+        if let Some(report) = self.links().get_mut(&link.name) {
+            change(report);
         }
     }
 
-    fn links(&self) -> MutexGuard<'_, BTreeMap<String, Findings>> {
+    fn links(&self) -> MutexGuard<'_, BTreeMap<String, LinkReport>> {
         lock(&self.0)
     }
 }
 
-impl Strays {
+impl TopicStrayWrites {
     fn meaning(&self) -> &'static str {
         match self.is_failover {
             true => {
@@ -228,13 +227,13 @@ impl Strays {
     }
 }
 
-impl Findings {
-    fn status(&self, now: Instant) -> UpkeepStatus {
+impl LinkReport {
+    fn status(&self, now: Instant) -> LinkTaskStatus {
         let stray_writes = self
             .strays
             .iter()
             .flat_map(|(topic, strays)| strays.writes.iter().map(move |write| (topic.clone(), *write)));
-        UpkeepStatus {
+        LinkTaskStatus {
             problems: self.problems().into_iter().cloned().collect(),
             waits_for: self.waits_for.values().flatten().cloned().collect(),
             stray_writes: stray_writes.collect(),
@@ -248,7 +247,7 @@ impl Findings {
         }
     }
 
-    /// Those of the link come first.
+    /// The problems of the whole link come first.
     fn problems(&self) -> Vec<&TopicProblem> {
         use ProblemKind::{Authentication, ConfigFile, NoLeader, OtherCluster, SameCluster, Unreachable};
         let mut problems = Vec::from_iter(self.problems.values().flatten());
@@ -283,19 +282,19 @@ mod tests {
             problem: Problem::new(kind, cause, "Repair it."),
         };
         let denied = found(ProblemKind::Denied, "No ACL.");
-        let mut findings = Findings {
+        let mut report = LinkReport {
             problems: BTreeMap::from([
-                (Part::Topics, vec![found(ProblemKind::Unreachable, "Refused.")]),
-                (Part::Access, vec![denied.clone()]),
+                (Subtask::Topics, vec![found(ProblemKind::Unreachable, "Refused.")]),
+                (Subtask::Access, vec![denied.clone()]),
                 (
-                    Part::Groups,
+                    Subtask::Groups,
                     vec![found(ProblemKind::Unreachable, "Timeout."), denied.clone()],
                 ),
             ]),
-            ..Findings::default()
+            ..LinkReport::default()
         };
-        assert_eq!(findings.problems().len(), 2);
-        findings.is_promoted = true;
-        assert_eq!(findings.problems(), [&denied]);
+        assert_eq!(report.problems().len(), 2);
+        report.is_promoted = true;
+        assert_eq!(report.problems(), [&denied]);
     }
 }

@@ -8,45 +8,45 @@ use metadata::controller::{mirror_topics, promotion_ends};
 use metadata::image::ClusterImage;
 use mirror::{Problem, strays};
 
-use super::board::Strays;
+use super::reports::TopicStrayWrites;
 use super::rounds::METADATA_INTERVAL;
 use super::source_ends::{self, Isolation};
-use super::task::Upkeep;
+use super::task::LinkTask;
 use crate::mirror::host::Host;
 use crate::mirror::local;
 use crate::mirror::source_marks::source_marks;
 
 /// An alarm stays while the source does not answer. The loop of topics reports that failure.
-pub async fn watch(host: &Host, upkeep: &Upkeep) {
+pub async fn watch(host: &Host, link_task: &LinkTask) {
     let mut kept = None;
     loop {
-        upkeep.until(|view| view.has_promoted_topics).await;
-        let view = upkeep.view();
+        link_task.until(|view| view.has_promoted_topics).await;
+        let view = link_task.view();
         if let Some(image) = local::image(&host.main).await
-            && let Ok(found) = Box::pin(look(host, &image, &view.link, &mut kept)).await
+            && let Ok(found) = Box::pin(find_strays(host, &image, &view.link, &mut kept)).await
         {
-            host.board.set_strays(&view.link, found);
+            host.reports.set_strays(&view.link, found);
         }
         reactor::sleep(host.interval(METADATA_INTERVAL)).await;
-        if !upkeep.view().has_promoted_topics {
-            host.board.set_strays(&view.link, BTreeMap::new());
+        if !link_task.view().has_promoted_topics {
+            host.reports.set_strays(&view.link, BTreeMap::new());
         }
     }
 }
 
-async fn look(
+async fn find_strays(
     host: &Host,
     image: &ClusterImage,
     link: &MirrorLink,
     kept: &mut Option<Cluster>,
-) -> Result<BTreeMap<String, Strays>, Problem> {
+) -> Result<BTreeMap<String, TopicStrayWrites>, Problem> {
     let source = host.source(link, kept.take()).await?;
     let promoted = mirror_topics(image, &link.name)
         .filter(|(_, mark)| !mark.phase.is_read_only() && !mark.is_in_rollback);
     let promoted = Vec::from_iter(promoted);
     let names = Vec::from_iter(promoted.iter().map(|(topic, _)| &*topic.name));
     let reading = source_ends::read(&source, &names, &[Isolation::Uncommitted]).await?;
-    let (mut earlier, mut found) = (host.board.strays(link), BTreeMap::new());
+    let (mut earlier, mut found) = (host.reports.strays(link), BTreeMap::new());
     for (topic, mark) in &promoted {
         let earlier = earlier
             .remove(&*topic.name)
@@ -70,7 +70,7 @@ async fn look(
                     ..
                 }
             );
-            found.insert(topic.name.to_string(), Strays { is_failover, writes });
+            found.insert(topic.name.to_string(), TopicStrayWrites { is_failover, writes });
         }
     }
     for (name, source_mark) in source_marks(&source, found.keys().cloned().collect()).await? {

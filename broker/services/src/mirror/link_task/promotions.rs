@@ -6,17 +6,17 @@ use std::time::Duration;
 use client::Cluster;
 use config::{MirrorLink, MirrorPhase};
 use metadata::controller::{Completion, MirrorChange, mirror_link, mirror_topics};
-use mirror::promotion::{Look, Promotion, Step};
+use mirror::promotion::{Promotion, PromotionSnapshot, Step};
 use mirror::{ObservedMirror, Problem, SourceEnds};
 use types::{LeaderEpoch, LeanSort, Offset};
 
-use super::board::Part;
+use super::reports::Subtask;
 use super::source_ends::{self, Isolation};
-use super::task::Upkeep;
+use super::task::LinkTask;
 use crate::mirror::host::Host;
 use crate::mirror::{local, status};
 
-/// The pause after a look lasts as long as that look, within these bounds. A promotion may wait for hours.
+/// The pause after a snapshot lasts as long as that snapshot, within these bounds. A promotion may wait for hours.
 const PAUSE_MIN: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 
@@ -26,25 +26,30 @@ struct Promotions {
     source: Option<Cluster>,
 }
 
-pub async fn run(host: &Host, upkeep: &Upkeep) {
+pub async fn run(host: &Host, link_task: &LinkTask) {
     loop {
-        upkeep.until(|view| !view.promoting.is_empty()).await;
+        link_task.until(|view| !view.promoting.is_empty()).await;
         let mut promotions = Promotions::default();
-        while !upkeep.view().promoting.is_empty() {
-            let (view, began) = (upkeep.view(), reactor::now());
-            let waits_for = promotions.look(host, upkeep, &view.link).await;
-            host.board.set_waits(&view.link, Part::Promotions, waits_for);
+        while !link_task.view().promoting.is_empty() {
+            let (view, began) = (link_task.view(), reactor::now());
+            let waits_for = promotions.advance(host, link_task, &view.link).await;
+            host.reports.set_waits(&view.link, Subtask::Promotions, waits_for);
             reactor::sleep(reactor::now().saturating_since(began).clamp(PAUSE_MIN, PAUSE_MAX)).await;
         }
-        host.board
-            .set_waits(&upkeep.view().link, Part::Promotions, Vec::new());
+        host.reports
+            .set_waits(&link_task.view().link, Subtask::Promotions, Vec::new());
     }
 }
 
 impl Promotions {
     /// Returns what each topic still waits for.
-    async fn look(&mut self, host: &Host, upkeep: &Upkeep, link: &MirrorLink) -> Vec<(String, String)> {
-        let (began, rounds) = (reactor::now(), upkeep.rounds.borrow().clone());
+    async fn advance(
+        &mut self,
+        host: &Host,
+        link_task: &LinkTask,
+        link: &MirrorLink,
+    ) -> Vec<(String, String)> {
+        let (began, rounds) = (reactor::now(), link_task.rounds.borrow().clone());
         let Some(image) = local::image(&host.main).await else {
             return Vec::new();
         };
@@ -63,7 +68,7 @@ impl Promotions {
         for mirrors in mirrors.chunk_by(|one, next| one.mark.generation == next.mark.generation) {
             let generation = mirrors[0].mark.generation;
             let mut promotion = earlier.remove(&generation).unwrap_or_default();
-            let step = promotion.handle_look(&Look {
+            let step = promotion.handle_snapshot(&PromotionSnapshot {
                 began,
                 ended,
                 mirrors,
@@ -78,7 +83,7 @@ impl Promotions {
                     starts_rounds,
                 } => {
                     if starts_rounds {
-                        upkeep.begin_rounds();
+                        link_task.begin_rounds();
                     }
                     reasons
                 }
@@ -110,7 +115,7 @@ impl Promotions {
     }
 }
 
-/// The controller rejects evidence that an election or a cancellation has outdated. The next look then gathers it again.
+/// The controller rejects evidence that an election or a cancellation has outdated. The next snapshot then gathers it again.
 async fn complete(
     host: &Host,
     link: &MirrorLink,

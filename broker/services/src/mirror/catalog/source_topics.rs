@@ -14,7 +14,7 @@ pub struct SourceTopics {
 }
 
 /// Sends one Metadata request, which creates no topic.
-pub async fn survey(source: &Cluster, link: &MirrorLink) -> Result<SourceTopics, Problem> {
+pub async fn list_source_topics(source: &Cluster, link: &MirrorLink) -> Result<SourceTopics, Problem> {
     Ok(SourceTopics {
         selection: selection(link)?,
         listing: source.list_topics().await.map_err(|error| problem_of(&error))?,
