@@ -33,7 +33,7 @@ class Image:
         layout.mkdir()
         command(["tar", "-xf", archive, "-C", layout])
         command(["umoci", "unpack", "--image", f"{layout}:{version}", bundle])
-        assert len(json.loads((layout / "index.json").read_text())["manifests"]) == 1, "oci-archive:FILE would need a tag"
+        assert len(json.loads((layout / "index.json").read_text())["manifests"]) > 1, "Podman would drop the health check"
         self.files = bundle / "rootfs"
         self.process = json.loads((bundle / "config.json").read_text())["process"]
         [self.of_docker] = json.loads((layout / "manifest.json").read_text())

@@ -28,7 +28,7 @@ def run(t, engines, manual, image):
     # Without systemd, Podman runs a health check only on request.
     for engine, check in [("docker", ""), ("podman", "podman healthcheck run ringlog &&")]:
         with case(f"{engine}: the broker becomes healthy and stops cleanly, and the next container has its records", engine):
-            commands = manual["image"].replace("docker", engine).replace("podman load --input ", "podman pull docker-archive:")
+            commands = manual["image"].replace("docker", engine)
             engines.run(commands)
             wait_for(f"{check} {engine} inspect --format '{{{{json .State.Health.Status}}}}' ringlog", '"healthy"')
             wait_for(f"{engine} logs ringlog", "backend=epoll")

@@ -76,16 +76,17 @@ pub fn build(contents: &Contents, tree: &Tree, out: &Path) -> Done<PathBuf> {
         // containerd, Docker and Podman call the loaded image so.
         "io.containerd.image.name": name,
     });
-    // With a second entry, `oci-archive:FILE` would need a tag.
-    let index =
-        json!({"schemaVersion": 2, "mediaType": media_type("index.v1+json"), "manifests": [manifest]});
+    // Podman drops the health check of an OCI image. If the index has several entries, `podman load` reads Docker's list instead.
+    let mut latest = manifest.clone();
+    latest["annotations"]["org.opencontainers.image.ref.name"] = json!("latest");
+    let index = json!({"schemaVersion": 2, "mediaType": media_type("index.v1+json"), "manifests": [manifest, latest]});
     layout.write("index.json", index.to_string(), PLAIN)?;
     layout.write(
         "oci-layout",
         json!({"imageLayoutVersion": "1.0.0"}).to_string(),
         PLAIN,
     )?;
-    // Without containerd's store, `docker load` reads only this list. Podman keeps the health check only if it reads this list.
+    // Without containerd's store, `docker load` reads only this list.
     let of_docker =
         json!([{"Config": blob_name(&config), "RepoTags": [name], "Layers": [blob_name(&layer)]}]);
     layout.write("manifest.json", of_docker.to_string(), PLAIN)?;
