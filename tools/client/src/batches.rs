@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use engine::batch::{Batch, BatchError, Record};
 
-use super::fate::Aborts;
 use super::fetch::FetchedBatches;
+use super::transaction_outcome::Aborts;
 
 /// The most a batch may take decompressed: a bound against bombs, far above what brokers accept compressed.
 const DECOMPRESSED_BYTES_MAX: usize = 512 << 20;

@@ -38,7 +38,6 @@ mod described_topic;
 mod dialer;
 mod endpoint;
 mod error;
-mod fate;
 mod fetch;
 mod glance;
 mod group;
@@ -64,6 +63,7 @@ mod tiers;
 mod token;
 mod topic;
 mod transaction;
+mod transaction_outcome;
 mod usage;
 
 pub use access::ClientQuota;
@@ -79,7 +79,6 @@ pub use described_topic::DescribedTopic;
 pub use dialer::Dialer;
 pub use endpoint::Endpoint;
 pub use error::{AskError, refused, text};
-pub use fate::Fate;
 pub use fetch::{FetchConfig, FetchedBatches, Isolation, Position, Wanted, fetch};
 pub use group::{
     Application, Committed, Epochs, Explanation, Group, GroupLag, GroupType, Instance, Lags, ListedGroup,
@@ -111,4 +110,5 @@ pub use topic::{Partition, Topic};
 pub use transaction::{
     HeldPartition, ListedTransaction, OpenTransactions, ProducerState, Transaction, TransactionWriter,
 };
+pub use transaction_outcome::TransactionOutcome;
 pub use usage::{Rate, Sample, Size, Usage};

@@ -9,7 +9,7 @@ use reactor::{Instant, join_all};
 
 use super::batches::{FetchedBatch, for_each_batch};
 use super::fetch::{FetchConfig, FetchedBatches, Isolation, Position, Wanted, fetch};
-use super::{AskError, Cluster, Fate, Topic, Tries};
+use super::{AskError, Cluster, Topic, TransactionOutcome, Tries};
 
 /// A consumer without a group.
 pub struct Reader {
@@ -109,13 +109,13 @@ impl Reader {
     }
 
     /// Like [`Reader::read`], with the outcome of each batch's transaction. It is always known below the last stable offset.
-    pub fn read_with_fates(
+    pub fn read_with_outcomes(
         &mut self,
         cluster: &Cluster,
-        mut visit: impl FnMut(&FetchedBatch<'_>, Fate) -> Result<i64, BatchError>,
+        mut visit: impl FnMut(&FetchedBatch<'_>, TransactionOutcome) -> Result<i64, BatchError>,
     ) -> impl Future<Output = Result<(), AskError>> {
         self.fetch_once(cluster, move |reader, fetched| {
-            reader.take_with_fates(fetched, &mut visit)
+            reader.take_with_outcomes(fetched, &mut visit)
         })
     }
 
@@ -186,14 +186,15 @@ impl Reader {
 
     /// Stops before a transaction that has ended, but whose marker lies beyond this fetch. The next fetch asks the leader for its outcome.
     /// It also stops before an open transaction until the wait for it is over. The next fetch then waits at the leader for its end.
-    fn take_with_fates(
+    fn take_with_outcomes(
         &mut self,
         mut fetched: FetchedBatches,
-        mut visit: impl FnMut(&FetchedBatch<'_>, Fate) -> Result<i64, BatchError>,
+        mut visit: impl FnMut(&FetchedBatch<'_>, TransactionOutcome) -> Result<i64, BatchError>,
     ) -> Result<(), AskError> {
         // `take` reports a damaged batch, after it has shown the batches before it.
-        let fates = fetched.fates().unwrap_or_default().into_iter();
-        let fates = Vec::from_iter(fates.map(|(batch, fate)| (batch.base_offset().0, fate)));
+        let transaction_outcomes = fetched.transaction_outcomes().unwrap_or_default().into_iter();
+        let transaction_outcomes =
+            Vec::from_iter(transaction_outcomes.map(|(batch, outcome)| (batch.base_offset().0, outcome)));
         if self.isolation == Isolation::ReadUncommitted {
             fetched.aborted.clear();
         }
@@ -209,17 +210,19 @@ impl Reader {
         };
         let mut has_stopped = false;
         self.take(fetched, |batch| {
-            let fate = match fates.binary_search_by_key(&batch.batch.base_offset().0, |(base, _)| *base) {
-                Ok(at) => fates[at].1,
-                Err(_) if batch.batch.attributes().is_transactional() => Fate::Unknown,
-                Err(_) => Fate::Plain,
+            let outcome = match transaction_outcomes
+                .binary_search_by_key(&batch.batch.base_offset().0, |(base, _)| *base)
+            {
+                Ok(at) => transaction_outcomes[at].1,
+                Err(_) if batch.batch.attributes().is_transactional() => TransactionOutcome::Unknown,
+                Err(_) => TransactionOutcome::Plain,
             };
             has_stopped = lacks_aborts
-                && matches!(fate, Fate::Open | Fate::Unknown)
+                && matches!(outcome, TransactionOutcome::Open | TransactionOutcome::Unknown)
                 && (batch.wanted.start < stable || now < deadline);
             match has_stopped {
                 true => Ok(batch.wanted.start),
-                false => visit(batch, fate),
+                false => visit(batch, outcome),
             }
         })?;
         match self.cursors.get_mut(&key) {

@@ -2,7 +2,7 @@
 
 use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
 
-use client::{AskError, Cluster, Fate, Reader};
+use client::{AskError, Cluster, Reader, TransactionOutcome};
 use engine::batch::Record;
 use operations::records::{Filter, decoded_json_line};
 use operations::schema::{DecodedRecord, Parts};
@@ -66,8 +66,8 @@ impl<'a> Printer<'a> {
     /// Fetches once and prints the records, so that none waits until the buffer is full.
     pub async fn print_next(&mut self, cluster: &Cluster, reader: &mut Reader) -> Result<(), AskError> {
         let filter = self.filter;
-        let read = filter.read(cluster, reader, |batch, fate, record, decoded| {
-            self.print(batch.topic, batch.partition, fate, record, decoded)
+        let read = filter.read(cluster, reader, |batch, outcome, record, decoded| {
+            self.print(batch.topic, batch.partition, outcome, record, decoded)
         });
         read.await?;
         self.flush();
@@ -79,11 +79,11 @@ impl<'a> Printer<'a> {
         &mut self,
         topic: &str,
         partition: i32,
-        fate: Fate,
+        outcome: TransactionOutcome,
         record: &Record<'_>,
         decoded: &DecodedRecord,
     ) -> bool {
-        if fate == Fate::Aborted && !self.is_done() {
+        if outcome == TransactionOutcome::Aborted && !self.is_done() {
             self.mark_aborted(topic, partition, record);
         }
         if self.is_done() {
@@ -106,13 +106,15 @@ impl<'a> Printer<'a> {
             ..*record
         };
         self.written = match &self.form {
-            Form::Json => decoded_json_line(topic, partition, fate, record, decoded).try_for_each(|piece| {
-                // the line feed at the end is a piece of its own
-                match self.is_terminal && piece != "\n" {
-                    true => self.out.write_all(printable::json(&piece).as_bytes()),
-                    false => self.out.write_all(piece.as_bytes()),
-                }
-            }),
+            Form::Json => {
+                decoded_json_line(topic, partition, outcome, record, decoded).try_for_each(|piece| {
+                    // the line feed at the end is a piece of its own
+                    match self.is_terminal && piece != "\n" {
+                        true => self.out.write_all(printable::json(&piece).as_bytes()),
+                        false => self.out.write_all(piece.as_bytes()),
+                    }
+                })
+            }
             Form::Text(format) => format.0.iter().try_for_each(|piece| match piece {
                 // the user's own text, which may well be a colour
                 Piece::Text(text) => self.out.write_all(text),

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use client::Fate;
+use client::TransactionOutcome;
 use operations::records::{Header, JsonRecord};
 use serde_json::Value;
 
@@ -28,7 +28,7 @@ pub struct Entry<'a> {
     pub value: Option<Cow<'a, [u8]>>,
     pub headers: Vec<Header>,
     /// See [`JsonRecord::uncommitted`].
-    pub uncommitted: Option<Fate>,
+    pub uncommitted: Option<TransactionOutcome>,
 }
 
 impl Form {

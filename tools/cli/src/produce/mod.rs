@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use client::{Acks, Cluster, Fate, NewTopic, Partitioner, Producer, Topic};
+use client::{Acks, Cluster, NewTopic, Partitioner, Producer, Topic, TransactionOutcome};
 use engine::batch::Codec;
 use futures_util::future::{Either, select};
 use operations::records::{Header, tombstone_warning};
@@ -243,7 +243,7 @@ impl Produce {
                 };
                 match entry.uncommitted.filter(|_| !self.include_uncommitted) {
                     None => {}
-                    Some(Fate::Aborted) => {
+                    Some(TransactionOutcome::Aborted) => {
                         if !std::mem::replace(&mut has_skipped, true) {
                             output::warn(&format!(
                                 "records of aborted transactions are left out, first line {line_number}"

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::iter::{from_fn, once};
 
-use client::Fate;
+use client::TransactionOutcome;
 use engine::batch::Record;
 use schemas::frame::SchemaKey;
 use serde_json::Value;
@@ -25,10 +25,10 @@ static PLAIN: DecodedRecord = DecodedRecord {
 pub fn json_line<'a>(
     topic: &str,
     partition: i32,
-    fate: Fate,
+    outcome: TransactionOutcome,
     record: &Record<'a>,
 ) -> impl Iterator<Item = Piece<'a>> + use<'a> {
-    decoded_json_line(topic, partition, fate, record, &PLAIN)
+    decoded_json_line(topic, partition, outcome, record, &PLAIN)
 }
 
 /// A decoded key or value is JSON in place of the string, and `key_schema_id` or `key_schema_guid` names its schema. One that could
@@ -36,7 +36,7 @@ pub fn json_line<'a>(
 pub fn decoded_json_line<'a>(
     topic: &str,
     partition: i32,
-    fate: Fate,
+    outcome: TransactionOutcome,
     record: &Record<'a>,
     decoded: &'a DecodedRecord,
 ) -> impl Iterator<Item = Piece<'a>> + use<'a> {
@@ -47,7 +47,7 @@ pub fn decoded_json_line<'a>(
             .chain(field(header.value))
             .chain(fixed("}"))
     });
-    let transaction = fate
+    let transaction = outcome
         .mark()
         .map(|mark| format!(",\"transaction\":\"{mark}\""))
         .unwrap_or_default();

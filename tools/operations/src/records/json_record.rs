@@ -4,7 +4,7 @@
 //! `value_base64`, so that no byte is lost. `null` is Kafka's null, which differs from an empty text.
 //! Only a record that is not committed has `transaction`: `aborted` or `undecided`.
 
-use client::Fate;
+use client::TransactionOutcome;
 use engine::batch::RecordHeader;
 use serde_json::{Map, Value};
 use types::base64;
@@ -20,7 +20,7 @@ pub struct JsonRecord {
     pub value: Option<Vec<u8>>,
     pub headers: Vec<Header>,
     /// `None`: the record is committed, or belongs to no transaction.
-    pub uncommitted: Option<Fate>,
+    pub uncommitted: Option<TransactionOutcome>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,9 +68,9 @@ impl JsonRecord {
             uncommitted: match object.remove("transaction") {
                 None | Some(Value::Null) => None,
                 Some(mark) => {
-                    let known = [Fate::Aborted, Fate::Unknown]
+                    let known = [TransactionOutcome::Aborted, TransactionOutcome::Unknown]
                         .into_iter()
-                        .find(|fate| fate.mark() == mark.as_str());
+                        .find(|outcome| outcome.mark() == mark.as_str());
                     Some(known.ok_or("`transaction` is neither aborted nor undecided")?)
                 }
             },
@@ -187,7 +187,7 @@ mod tests {
         let mut printed = Vec::new();
         for record in &records {
             let record = record.unwrap();
-            let line: String = json_line("t", 3, Fate::Committed, &record).collect();
+            let line: String = json_line("t", 3, TransactionOutcome::Committed, &record).collect();
             let json: Value = serde_json::from_str(&line).unwrap();
             assert_eq!(line, format!("{json}\n"));
             let read = JsonRecord::parse(line.as_bytes()).unwrap();

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use client::{
-    AskError, Cluster, Fate, FetchConfig, FetchedBatch, Isolation, OffsetSpec, Reader, Topic, list_offsets,
+    AskError, Cluster, FetchConfig, FetchedBatch, Isolation, OffsetSpec, Reader, Topic, TransactionOutcome,
+    list_offsets,
 };
 use engine::batch::Record;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -198,24 +199,26 @@ impl Filter<'_> {
         self,
         cluster: &Cluster,
         reader: &mut Reader,
-        mut visit: impl FnMut(&FetchedBatch<'_>, Fate, &Record<'_>, &DecodedRecord) -> bool,
+        mut visit: impl FnMut(&FetchedBatch<'_>, TransactionOutcome, &Record<'_>, &DecodedRecord) -> bool,
     ) -> Result<(), AskError> {
         let Some(decoder) = self.decoder else {
             let plain = DecodedRecord::default();
-            let read = reader.read_with_fates(cluster, |batch, fate| {
+            let read = reader.read_with_outcomes(cluster, |batch, outcome| {
                 batch.for_each_record(|record| {
                     self.matcher.is_some_and(|matcher| !matcher.takes(record))
-                        || visit(batch, fate, record, &plain)
+                        || visit(batch, outcome, record, &plain)
                 })
             });
             return read.await;
         };
-        let mut visit_match =
-            |batch: &FetchedBatch<'_>, fate: Fate, record: &Record<'_>, decoded: &DecodedRecord| {
-                self.matcher
-                    .is_some_and(|matcher| !matcher.takes_decoded(record, decoded))
-                    || visit(batch, fate, record, decoded)
-            };
+        let mut visit_match = |batch: &FetchedBatch<'_>,
+                               outcome: TransactionOutcome,
+                               record: &Record<'_>,
+                               decoded: &DecodedRecord| {
+            self.matcher
+                .is_some_and(|matcher| !matcher.takes_decoded(record, decoded))
+                || visit(batch, outcome, record, decoded)
+        };
         decoder.read(cluster, reader, &mut visit_match).await
     }
 }

@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use client::{AskError, Cluster, Fate, FetchedBatch, Reader};
+use client::{AskError, Cluster, FetchedBatch, Reader, TransactionOutcome};
 use engine::batch::Record;
 use schemas::frame::{self, Frame, SchemaKey};
 
@@ -24,7 +24,7 @@ impl Side {
     }
 }
 
-type Visitor<'a> = dyn FnMut(&FetchedBatch<'_>, Fate, &Record<'_>, &DecodedRecord) -> bool + 'a;
+type Visitor<'a> = dyn FnMut(&FetchedBatch<'_>, TransactionOutcome, &Record<'_>, &DecodedRecord) -> bool + 'a;
 
 pub struct Decoder {
     parts: Parts,
@@ -199,11 +199,11 @@ impl Decoder {
             self.forget_old_failures();
         }
         let mut wanted: Vec<Vec<SchemaKey>> = Vec::new();
-        let read = reader.read_with_fates(cluster, |batch, fate| {
+        let read = reader.read_with_outcomes(cluster, |batch, outcome| {
             let mut stop = None;
             let end = batch.for_each_record(|record| {
                 if self.is_ready(record) {
-                    return stop.is_some() || visit(batch, fate, record, &self.decode(record));
+                    return stop.is_some() || visit(batch, outcome, record, &self.decode(record));
                 }
                 stop.get_or_insert(record.offset.0);
                 let keys = self.keys(record);

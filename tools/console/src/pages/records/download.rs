@@ -4,7 +4,7 @@
 use std::cell::Cell;
 
 use bytes::Bytes;
-use client::{AskError, Fate, NoRegistry};
+use client::{AskError, NoRegistry, TransactionOutcome};
 use engine::batch::{Record, RecordIter};
 use operations::Choice;
 use operations::records::{Ranges, decoded_json_line};
@@ -57,13 +57,13 @@ pub async fn lines(visit: &Visit) -> Outcome {
     let content = written_by(|writer| async move {
         let _turn = turn;
         let (mut chunk, mut effort) = (String::new(), Effort::default());
-        let write = async |partition, fate, record: &Record<'_>| {
+        let write = async |partition, transaction_outcome, record: &Record<'_>| {
             let decoded = match decodes {
                 true => query.decoded(record).await,
                 false => DecodedRecord::default(),
             };
             effort.add(cost(&decoded)).await;
-            for piece in decoded_json_line(&query.topic, partition, fate, record, &decoded) {
+            for piece in decoded_json_line(&query.topic, partition, transaction_outcome, record, &decoded) {
                 chunk.push_str(&piece);
                 if chunk.len() >= CHUNK_BYTES {
                     writer.send(std::mem::take(&mut chunk)).await;
@@ -133,7 +133,7 @@ pub async fn for_each_record(
     mut scan: Scan,
     query: &Query,
     mut begin: Option<&Writer>,
-    mut write: impl AsyncFnMut(i32, Fate, &Record<'_>),
+    mut write: impl AsyncFnMut(i32, TransactionOutcome, &Record<'_>),
 ) -> Result<(), Failure> {
     let (mut unpacker, mut effort) = (Unpacker::default(), Effort::default());
     while !scan.is_done() {
@@ -158,7 +158,7 @@ pub async fn for_each_record(
                             None => sieve.takes_decoded(&record, &mut effort).await,
                         };
                     if is_match {
-                        write(origin.partition, origin.fate, &record).await;
+                        write(origin.partition, origin.transaction_outcome, &record).await;
                     }
                     effort.add(0).await;
                 }

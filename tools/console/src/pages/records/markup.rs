@@ -1,6 +1,6 @@
 //! How a record looks: its line in a list, and all that is known of it.
 
-use client::Fate;
+use client::TransactionOutcome;
 use engine::batch::{Codec, TimestampType};
 use maud::{Markup, html};
 use operations::number;
@@ -49,19 +49,19 @@ fn row(query: &Query, row: &Row) -> Markup {
     // A record with none of the fields, such as a tombstone, shows its value.
     let has_cells = row.cells.iter().any(Option::is_some);
     html! {
-        details.record.aborted[row.fate == Fate::Aborted] {
+        details.record.aborted[row.transaction_outcome == TransactionOutcome::Aborted] {
             summary.record-line {
                 span.time { (time(row)) }
                 span.partition { (row.partition) }
                 span.offset { (row.offset) }
                 span.key { (line(&row.key, query.key_as)) }
                 span.value.cells[has_cells] {
-                    @if !has_cells { (fate(row.fate)) }
+                    @if !has_cells { (transaction_badge(row.transaction_outcome)) }
                     @match &row.hit {
                         _ if has_cells => {
                             @for (at, cell) in row.cells.iter().enumerate() {
                                 span {
-                                    @if at == 0 { (fate(row.fate)) }
+                                    @if at == 0 { (transaction_badge(row.transaction_outcome)) }
                                     @if cell.is_some() { (line(cell, None)) } @else { (html::none()) }
                                 }
                             }
@@ -147,7 +147,7 @@ pub fn whole(query: &Query, row: &Row, setting: Setting) -> Markup {
             div.record-about {
                 (facts(row))
                 div.record-actions {
-                    @if setting == Setting::InList && query.may_resend && row.fate.mark().is_none() {
+                    @if setting == Setting::InList && query.may_resend && row.transaction_outcome.mark().is_none() {
                         a.button href=(link("record-resend")) { "Send again" }
                     }
                     @if row.size_bytes <= COPIED_BYTES_MAX {
@@ -245,24 +245,24 @@ fn facts(row: &Row) -> Markup {
             html! { (producer.id.0) ", epoch " (producer.epoch.0) ", sequence " (sequence) },
         )
     }));
-    let transaction = match row.fate {
-        Fate::Plain | Fate::Marker => None,
-        Fate::Committed => Some("committed"),
-        Fate::Aborted => Some("aborted"),
-        Fate::Open => Some("open when the record was read"),
-        Fate::Unknown => Some("not known: this or an earlier one is still open"),
+    let transaction = match row.transaction_outcome {
+        TransactionOutcome::Plain | TransactionOutcome::Marker => None,
+        TransactionOutcome::Committed => Some("committed"),
+        TransactionOutcome::Aborted => Some("aborted"),
+        TransactionOutcome::Open => Some("open when the record was read"),
+        TransactionOutcome::Unknown => Some("not known: this or an earlier one is still open"),
     };
     facts.extend(transaction.map(|text| ("Transaction", html! { (text) })));
     html::facts(&facts)
 }
 
 /// Marks a record that a consumer of committed records does not get, or not yet.
-pub fn fate(fate: Fate) -> Markup {
-    match fate {
-        Fate::Plain | Fate::Committed | Fate::Marker => html! {},
-        Fate::Aborted => html::badge(Tone::Bad, "aborted"),
-        Fate::Open => html::badge(Tone::Warn, "open transaction"),
-        Fate::Unknown => html::badge(Tone::Warn, "undecided"),
+pub fn transaction_badge(transaction_outcome: TransactionOutcome) -> Markup {
+    match transaction_outcome {
+        TransactionOutcome::Plain | TransactionOutcome::Committed | TransactionOutcome::Marker => html! {},
+        TransactionOutcome::Aborted => html::badge(Tone::Bad, "aborted"),
+        TransactionOutcome::Open => html::badge(Tone::Warn, "open transaction"),
+        TransactionOutcome::Unknown => html::badge(Tone::Warn, "undecided"),
     }
 }
 

@@ -5,7 +5,7 @@
 
 use std::cell::Cell;
 
-use client::Fate;
+use client::TransactionOutcome;
 use engine::batch::Record;
 use maud::{Markup, html};
 use operations::records::{Draft, Header, JsonRecord, Notation, header_lines, parse_header_lines};
@@ -192,8 +192,8 @@ async fn with_record<T>(
 ) -> Result<T, Failure> {
     let _turn = turns::search(visit).await?;
     let outcome = Cell::new(Err(address.not_found()));
-    let read = async |_, fate: Fate, record: &Record<'_>| {
-        if let Some(mark) = fate.mark() {
+    let read = async |_, transaction_outcome: TransactionOutcome, record: &Record<'_>| {
+        if let Some(mark) = transaction_outcome.mark() {
             let why = format!("the record's transaction is {mark}: only committed records are sent again");
             return outcome.set(Err(Failure::usage(why)));
         }

@@ -1,6 +1,6 @@
 //! A record that was found, cut to what a page shows of it.
 
-use client::Fate;
+use client::TransactionOutcome;
 use engine::batch::{Attributes, Batch, BatchProducer, Record};
 use operations::records::Matcher;
 use operations::schema::{Decoded, DecodedRecord};
@@ -34,7 +34,7 @@ pub struct Row {
     /// The values of the query's columns. `None`: the record lacks the field.
     pub cells: Vec<Option<Excerpt>>,
     pub hit: Option<Hit>,
-    pub fate: Fate,
+    pub transaction_outcome: TransactionOutcome,
     pub batch: BatchFacts,
     /// Null unless JSON was asked for.
     pub json: Value,
@@ -105,7 +105,7 @@ pub struct Origin<'a> {
     pub topic: &'a str,
     pub partition: i32,
     pub batch: Batch<'a>,
-    pub fate: Fate,
+    pub transaction_outcome: TransactionOutcome,
 }
 
 impl Row {
@@ -157,7 +157,7 @@ impl Row {
                 .or(record.value)
                 .and_then(|value| Hit::find(value, &query.matcher)),
             cells: cells.map(|cell| Some(Excerpt::of(&cell?, CELL_BYTES))).collect(),
-            fate: origin.fate,
+            transaction_outcome: origin.transaction_outcome,
             batch: BatchFacts {
                 base_offset: origin.batch.base_offset(),
                 record_count: origin.batch.record_count(),
@@ -169,9 +169,13 @@ impl Row {
             json: match detail.json_bytes {
                 None => Value::Null,
                 Some(bytes_max) if weight <= bytes_max => {
-                    let line: String =
-                        operations::records::json_line(origin.topic, origin.partition, origin.fate, record)
-                            .collect();
+                    let line: String = operations::records::json_line(
+                        origin.topic,
+                        origin.partition,
+                        origin.transaction_outcome,
+                        record,
+                    )
+                    .collect();
                     serde_json::from_str(&line).unwrap_or_default()
                 }
                 // Without `value`, `produce --json` rejects this object: it cannot pass for the record.

@@ -99,12 +99,12 @@ pub async fn show(visit: &Visit) -> Outcome {
     let body = html! { div.card { (markup::whole(query, &row, Setting::Alone)) } };
     let summary = html! {
         "partition " (row.partition) " · offset " (row.offset) " · " (markup::time(&row))
-        " " (crate::html::zone()) " " (markup::fate(row.fate))
+        " " (crate::html::zone()) " " (markup::transaction_badge(row.transaction_outcome))
     };
     let actions = html! {
         a.button href=(markup::json_link(query, &row)) { "Download as JSON" }
         a.button href=(Link::records(&query.topic)) { "All records" }
-        @if query.may_resend && row.fate.mark().is_none() {
+        @if query.may_resend && row.transaction_outcome.mark().is_none() {
             a.button.primary href=(query.record_link("record-resend", row.partition, row.offset)) { "Send again" }
         }
     };

@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use client::{
-    AskError, Cluster, Fate, FetchConfig, FetchedBatch, FetchedBatches, Isolation, Position, Wanted, fetch,
-    refused, retry,
+    AskError, Cluster, FetchConfig, FetchedBatch, FetchedBatches, Isolation, Position, TransactionOutcome,
+    Wanted, fetch, refused, retry,
 };
 use engine::batch::BatchError;
 use types::ErrorCode;
@@ -94,7 +94,7 @@ impl<'a, T: Item> Cursor<'a, T> {
     }
 
     fn take(&mut self, fetched: &FetchedBatches) -> Result<(), BatchError> {
-        for (batch, fate) in fetched.fates()? {
+        for (batch, outcome) in fetched.transaction_outcomes()? {
             let (base, next) = (batch.base_offset().0, batch.next_offset().0);
             if self.items.len() >= ITEMS_MAX {
                 break;
@@ -107,7 +107,7 @@ impl<'a, T: Item> Cursor<'a, T> {
                     base.max(self.left.start)..next.min(self.left.end),
                     batch.record_count(),
                 );
-                let is_visible = matches!(fate, Fate::Plain | Fate::Committed);
+                let is_visible = matches!(outcome, TransactionOutcome::Plain | TransactionOutcome::Committed);
                 let batch = FetchedBatch {
                     topic: self.topic,
                     partition: self.partition,

@@ -3,7 +3,7 @@
 use std::ops::{Deref, Range};
 use std::rc::Rc;
 
-use client::{AskError, Fate, Isolation};
+use client::{AskError, Isolation, TransactionOutcome};
 use engine::batch::codec::Decompressor;
 use engine::batch::{Batch, BatchError, Codec, CodecError};
 use reactor::sync::Reservation;
@@ -54,24 +54,27 @@ impl Effort {
 impl Piece {
     /// The batches that have records for a reader at this level, from old to new, with their offsets inside the piece.
     pub fn batches(&self, isolation: Isolation) -> Result<Vec<(Origin<'_>, Range<i64>)>, Failure> {
-        let fates = self
+        let transaction_outcomes = self
             .fetched
-            .fates()
+            .transaction_outcomes()
             .map_err(|error| self.damage(self.offsets.start, error))?;
-        let batches = fates.into_iter().filter_map(|(batch, fate)| {
-            let offsets =
-                batch.base_offset().0.max(self.offsets.start)..batch.next_offset().0.min(self.offsets.end);
-            let is_hidden =
-                fate == Fate::Marker || (fate == Fate::Aborted && isolation == Isolation::ReadCommitted);
-            let origin = Origin {
-                topic: &self.fetched.topic,
-                partition: self.fetched.partition,
-                batch,
-                fate,
-            };
-            // Compaction leaves batches without records.
-            (!is_hidden && !offsets.is_empty() && batch.record_count() > 0).then_some((origin, offsets))
-        });
+        let batches = transaction_outcomes
+            .into_iter()
+            .filter_map(|(batch, transaction_outcome)| {
+                let offsets = batch.base_offset().0.max(self.offsets.start)
+                    ..batch.next_offset().0.min(self.offsets.end);
+                let is_hidden = transaction_outcome == TransactionOutcome::Marker
+                    || (transaction_outcome == TransactionOutcome::Aborted
+                        && isolation == Isolation::ReadCommitted);
+                let origin = Origin {
+                    topic: &self.fetched.topic,
+                    partition: self.fetched.partition,
+                    batch,
+                    transaction_outcome,
+                };
+                // Compaction leaves batches without records.
+                (!is_hidden && !offsets.is_empty() && batch.record_count() > 0).then_some((origin, offsets))
+            });
         Ok(batches.collect())
     }
 

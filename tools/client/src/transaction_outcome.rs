@@ -11,7 +11,7 @@ use super::fetch::{AbortedTransaction, FetchedBatches, Isolation};
 const MARKER_BYTES_MAX: usize = 1 << 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fate {
+pub enum TransactionOutcome {
     /// The batch belongs to no transaction.
     Plain,
     Committed,
@@ -24,66 +24,66 @@ pub enum Fate {
     Marker,
 }
 
-impl Fate {
+impl TransactionOutcome {
     /// The mark of a record that a consumer of committed records does not get, or not yet.
     pub fn mark(self) -> Option<&'static str> {
         match self {
-            Fate::Plain | Fate::Committed | Fate::Marker => None,
-            Fate::Aborted => Some("aborted"),
-            Fate::Open | Fate::Unknown => Some("undecided"),
+            TransactionOutcome::Plain | TransactionOutcome::Committed | TransactionOutcome::Marker => None,
+            TransactionOutcome::Aborted => Some("aborted"),
+            TransactionOutcome::Open | TransactionOutcome::Unknown => Some("undecided"),
         }
     }
 }
 
 impl FetchedBatches {
-    /// The whole batches with their fates. Their checksums are not verified.
+    /// The whole batches with their outcomes. Their checksums are not verified.
     ///
-    /// A fetch of committed records knows each fate, because the broker sends the aborted batches, too, and names them. Behind the
+    /// A fetch of committed records knows each outcome, because the broker sends the aborted batches, too, and names them. Behind the
     /// last stable offset only the markers tell.
-    pub fn fates(&self) -> Result<Vec<(Batch<'_>, Fate)>, BatchError> {
+    pub fn transaction_outcomes(&self) -> Result<Vec<(Batch<'_>, TransactionOutcome)>, BatchError> {
         let is_whole = |batch: &Result<_, _>| !matches!(batch, Err(BatchError::Truncated { .. }));
         let mut aborts = Aborts::of(self);
-        let mut fates = Vec::new();
+        let mut transaction_outcomes = Vec::new();
         for batch in Batches::new(&self.records).take_while(is_whole) {
             let batch = batch?;
-            let fate = match aborts.includes(&batch) {
-                _ if batch.attributes().is_control() => Fate::Marker,
-                _ if transactional_producer(&batch).is_none() => Fate::Plain,
-                true => Fate::Aborted,
-                false => Fate::Committed,
+            let outcome = match aborts.includes(&batch) {
+                _ if batch.attributes().is_control() => TransactionOutcome::Marker,
+                _ if transactional_producer(&batch).is_none() => TransactionOutcome::Plain,
+                true => TransactionOutcome::Aborted,
+                false => TransactionOutcome::Committed,
             };
-            fates.push((batch, fate));
+            transaction_outcomes.push((batch, outcome));
         }
         if self.isolation == Isolation::ReadUncommitted {
-            self.follow_markers(&mut fates);
+            self.follow_markers(&mut transaction_outcomes);
         }
-        Ok(fates)
+        Ok(transaction_outcomes)
     }
 
-    /// From the end to the start: each batch shares the fate of its producer's next marker.
-    fn follow_markers(&self, fates: &mut [(Batch<'_>, Fate)]) {
-        let without_marker = match fates.last() {
-            Some((last, _)) if last.next_offset().0 >= self.end => Fate::Open,
-            _ => Fate::Unknown,
+    /// From the end to the start: each batch shares the outcome of its producer's next marker.
+    fn follow_markers(&self, transaction_outcomes: &mut [(Batch<'_>, TransactionOutcome)]) {
+        let without_marker = match transaction_outcomes.last() {
+            Some((last, _)) if last.next_offset().0 >= self.end => TransactionOutcome::Open,
+            _ => TransactionOutcome::Unknown,
         };
         let mut next_markers = BTreeMap::new();
-        for (batch, fate) in fates.iter_mut().rev() {
-            match (transactional_producer(batch), *fate) {
+        for (batch, outcome) in transaction_outcomes.iter_mut().rev() {
+            match (transactional_producer(batch), *outcome) {
                 (None, _) => {}
-                (Some(producer), Fate::Marker) => {
-                    next_markers.insert(producer, decision(batch).unwrap_or(Fate::Unknown));
+                (Some(producer), TransactionOutcome::Marker) => {
+                    next_markers.insert(producer, decision(batch).unwrap_or(TransactionOutcome::Unknown));
                 }
-                (Some(producer), _) => *fate = *next_markers.get(&producer).unwrap_or(&without_marker),
+                (Some(producer), _) => *outcome = *next_markers.get(&producer).unwrap_or(&without_marker),
             }
         }
     }
 }
 
-fn decision(marker: &Batch<'_>) -> Option<Fate> {
+fn decision(marker: &Batch<'_>) -> Option<TransactionOutcome> {
     let records = marker.records(MARKER_BYTES_MAX).ok()?;
     match ControlRecordType::parse(records.iter().next()?.ok()?.key?).ok()? {
-        ControlRecordType::Commit => Some(Fate::Committed),
-        ControlRecordType::Abort => Some(Fate::Aborted),
+        ControlRecordType::Commit => Some(TransactionOutcome::Committed),
+        ControlRecordType::Abort => Some(TransactionOutcome::Aborted),
         _ => None,
     }
 }
@@ -132,7 +132,7 @@ mod tests {
 
     /// Breaks in production: behind one hanging transaction, the console shows aborted records as committed ones.
     #[test]
-    fn markers_tell_the_fates_behind_an_open_transaction() {
+    fn markers_tell_the_outcomes_behind_an_open_transaction() {
         let (abort, commit) = (Some(ControlRecordType::Abort), Some(ControlRecordType::Commit));
         let log = [(1, None), (2, None), (2, abort), (2, None), (2, commit)];
         let mut bytes = Vec::new();
@@ -145,7 +145,7 @@ mod tests {
             batch.append(Timestamp(0), key.as_ref().map(|key| &key[..]), None);
             bytes.extend_from_slice(&batch.build().unwrap());
         }
-        let fates = |bytes: &[u8]| {
+        let transaction_outcomes = |bytes: &[u8]| {
             let fetched = FetchedBatches {
                 topic: "t".to_owned(),
                 partition: 0,
@@ -156,12 +156,21 @@ mod tests {
                 aborted: Vec::new(),
                 outcome: Ok(()),
             };
-            Vec::from_iter(fetched.fates().unwrap().into_iter().map(|(_, fate)| fate))
+            Vec::from_iter(
+                fetched
+                    .transaction_outcomes()
+                    .unwrap()
+                    .into_iter()
+                    .map(|(_, outcome)| outcome),
+            )
         };
-        use Fate::{Aborted, Committed, Marker, Open, Unknown};
-        assert_eq!(fates(&bytes), [Open, Aborted, Marker, Committed, Marker]);
+        use TransactionOutcome::{Aborted, Committed, Marker, Open, Unknown};
         assert_eq!(
-            fates(&bytes[..bytes.len() - 1]),
+            transaction_outcomes(&bytes),
+            [Open, Aborted, Marker, Committed, Marker]
+        );
+        assert_eq!(
+            transaction_outcomes(&bytes[..bytes.len() - 1]),
             [Unknown, Aborted, Marker, Unknown]
         );
     }
