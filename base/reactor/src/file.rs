@@ -341,6 +341,16 @@ impl File {
 
     pub fn set_len(&self, len: u64) -> io::Result<()> {
         match &self.kind {
+            // ext4 takes a truncation to nothing for the replacement of a file. The later `close` would then write the file's new
+            // contents to the disk, and block this thread.
+            Kind::Os(os)
+                if len == 0
+                    && os
+                        .metadata()
+                        .is_ok_and(|file| file.len() == 0 && file.blocks() == 0) =>
+            {
+                Ok(())
+            }
             Kind::Os(os) => os.set_len(len),
             #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.set_len(len),

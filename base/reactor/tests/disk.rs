@@ -8,6 +8,22 @@ use std::time::Duration;
 use common::{assert_same, pattern};
 use reactor::{File, OpenMode, disk, spawn, timeout};
 
+/// After a truncation to nothing, ext4 writes the file to the disk when it is closed, and the shard would wait.
+#[test]
+fn only_a_file_with_contents_or_blocks_is_truncated() {
+    let temporary = tempfile::NamedTempFile::new().expect("a file");
+    let long_ago = std::time::UNIX_EPOCH + Duration::from_secs(1_000_000_000);
+    temporary.as_file().set_modified(long_ago).expect("a time");
+    let file = File::open(temporary.path(), OpenMode::Create).expect("open");
+    let empty_bytes = file.allocated_bytes().expect("a size");
+    file.set_len(0).expect("set_len");
+    let modified = temporary.as_file().metadata().and_then(|file| file.modified());
+    assert_eq!(modified.expect("a time") == long_ago, empty_bytes == 0);
+    file.set_len(100).expect("a hole");
+    file.set_len(0).expect("set_len");
+    assert_eq!(file.len().expect("len"), 0);
+}
+
 on_both! {
     async fn write_sync_read() {
         let dir = tempfile::tempdir().expect("a directory");

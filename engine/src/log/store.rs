@@ -106,7 +106,8 @@ impl State {
             Ok(file) => file,
             Err(error) => return Err(self.append_failed("open segment", error, size_bytes)),
         };
-        self.allocate_ahead(&file, position + size_bytes);
+        // No blocks are reserved here. The roll would have to release the unused ones, and XFS writes all dirty pages of a file before
+        // it truncates it. The shard would wait for that.
         let Err(error) = file.write_all_at(batch, position) else {
             self.active.segment.set_final_bytes(position + size_bytes);
             return Ok(());

@@ -401,6 +401,36 @@ fn page_cache_topics_wait_for_no_disk_and_flush_messages_makes_them() {
 }
 
 #[test]
+fn page_cache_topics_reserve_no_blocks() {
+    // The roll released them with a truncation, which stopped the shard until the segment was on the disk.
+    run(async {
+        let directory = Directory::new();
+        let journal = directory.journal().await;
+        let page_cache = LogConfig {
+            durability: Durability::PageCache,
+            segment_bytes: 100 << 20,
+            ..config()
+        };
+        let log = directory.log("t", page_cache, &journal).await;
+        for _ in 0..12 {
+            produce(&log, batch(1, 100_000, None)).await;
+        }
+        let path = directory.dir("t").join("00000000000000000000.log");
+        // XFS reserves blocks by itself, so the same writes to a plain file give the expected size.
+        let plain = reactor::File::open(&directory.path().join("plain"), reactor::OpenMode::Create).unwrap();
+        let segment = reactor::File::open(&path, reactor::OpenMode::Read).unwrap();
+        let batch_bytes = segment.len().unwrap() / 12;
+        for index in 0..12 {
+            plain
+                .write_all_at(&vec![1; batch_bytes as usize], index * batch_bytes)
+                .unwrap();
+        }
+        let expected = plain.allocated_bytes().unwrap().max(12 * batch_bytes);
+        assert!(segment.allocated_bytes().unwrap() < expected + 500_000);
+    });
+}
+
+#[test]
 fn a_journal_that_was_not_replayed_is_not_opened() {
     // Opening it would invalidate acknowledged records.
     run(async {
