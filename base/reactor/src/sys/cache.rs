@@ -9,6 +9,7 @@ use crate::file_error::of_sync;
 
 /// The same number on every architecture that we build for, because the call is younger than the common table.
 const SYS_CACHESTAT: libc::c_long = 451;
+const PAGE_BYTES_MIN: u64 = 4096;
 
 #[repr(C)]
 struct Range {
@@ -42,7 +43,7 @@ pub(crate) fn pages_cached(fd: &impl AsRawFd, offset: u64, len: u64) -> io::Resu
 pub(crate) fn page_bytes() -> u64 {
     // SAFETY: no pointers.
     let bytes = unsafe { libc::sysconf(libc::_SC_PAGESIZE) };
-    u64::try_from(bytes).unwrap_or(0).max(4096)
+    u64::try_from(bytes).unwrap_or(0).max(PAGE_BYTES_MIN)
 }
 
 /// Whether each page of a range is in memory: `mincore(2)` of a mapping that is never read. Works on every kernel. For
@@ -51,7 +52,8 @@ pub(crate) fn pages_mapped(fd: &impl AsRawFd, offset: u64, len: u64) -> io::Resu
     let page = page_bytes();
     let start = offset - offset % page;
     let bytes = usize::try_from(offset - start + len).map_err(|_| io::ErrorKind::InvalidInput)?;
-    let mut resident = vec![0u8; bytes.div_ceil(page as usize)];
+    // An emulator that imitates larger pages passes the call to its host, which writes a byte for each of its own pages.
+    let mut resident = vec![0u8; bytes.div_ceil(PAGE_BYTES_MIN as usize)];
     // SAFETY: a new mapping at an address that the kernel chooses. It is never read or written, and is removed before
     // this function returns.
     unsafe {
@@ -71,6 +73,7 @@ pub(crate) fn pages_mapped(fd: &impl AsRawFd, offset: u64, len: u64) -> io::Resu
         libc::munmap(mapping, bytes);
         told?;
     }
+    resident.truncate(bytes.div_ceil(page as usize));
     Ok(resident.into_iter().map(|page| page & 1 == 1).collect())
 }
 
