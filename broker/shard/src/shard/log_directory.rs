@@ -25,6 +25,8 @@ pub struct LogDirectory {
     is_opening: Cell<bool>,
     /// A log has asked for the journal in vain.
     was_missed: Cell<bool>,
+    /// A new partition has asked for the journal.
+    was_claimed: Cell<bool>,
     opened: Notify,
 }
 
@@ -47,6 +49,7 @@ impl LogDirectory {
             journal: RefCell::new(None),
             is_opening: Cell::new(false),
             was_missed: Cell::new(false),
+            was_claimed: Cell::new(false),
             opened: Notify::new(),
         }
     }
@@ -109,18 +112,19 @@ impl LogDirectory {
         config
     }
 
-    /// Whether nobody has asked for the journal yet, and the disk has space for it.
-    pub fn expects_first_log(&self) -> bool {
-        let dir = self.dirs.get(self.index);
-        let is_unused = !self.was_missed.get() && !self.is_opening.get() && self.journal.borrow().is_none();
-        is_unused && dir.is_online() && !dir.is_full()
+    /// Whether the caller should open the journal for the first partition of this directory. Only one caller gets `true`.
+    pub fn claim_first_opening(&self) -> bool {
+        self.can_open_journal() && !self.was_claimed.replace(true)
     }
 
     /// Whether to call [`LogDirectory::journal`] again, for logs that were opened without one.
     pub fn lacks_journal(&self) -> bool {
+        self.was_missed.get() && self.can_open_journal()
+    }
+
+    fn can_open_journal(&self) -> bool {
         let dir = self.dirs.get(self.index);
-        let is_missing = self.was_missed.get() && !self.is_opening.get() && self.journal.borrow().is_none();
-        is_missing && dir.is_online() && !dir.is_full()
+        !self.is_opening.get() && self.journal.borrow().is_none() && dir.is_online() && !dir.is_full()
     }
 
     /// Gives the journal to a log that was opened without it, if there is one by now.
