@@ -65,17 +65,20 @@ fn head(session: &Session) -> String {
         )
     };
     let shortened: String = short_rows.into_iter().map(sentence).collect();
+    let rounds = match session.options.rounds {
+        1 => "one round".to_owned(),
+        count => format!("median of {count} rounds"),
+    };
     let kafka = if session.jars.is_some() {
         ", Kafka 4.3.1"
     } else {
         ""
     };
     format!(
-        "`{}`: median of {} rounds in turns; ringlog {}{kafka}; broker on core 0, load on core 1, loopback TCP.{quick}\n\
+        "`{}`: {rounds} in turns; {}{kafka}; broker on core 0, load on core 1, loopback TCP.{quick}\n\
          Machine: {cores} cores ({}), {memory}, Linux {}; local disk: {}. {}.{not_done}{shortened}\n",
         session.options.line,
-        session.options.rounds,
-        session.commit,
+        session.version,
         of("/proc/cpuinfo", "model name"),
         one_line("uname", &["-r"]),
         place::describe(&session.options.data_dir),

@@ -41,8 +41,8 @@ pub struct Session {
     began: Instant,
     /// The number of rounds that each row has begun.
     pub rounds_begun: BTreeMap<(Disk, Row), usize>,
-    /// The commit of the sources at the start of the run. Its own tables change them.
-    pub commit: String,
+    /// The name, version and commit of the measured program.
+    pub version: String,
 }
 
 impl Session {
@@ -60,6 +60,7 @@ impl Session {
             None => build::dist_broker()?,
         };
         let began = Instant::now();
+        let version = shell::output(shell::program(&binary).arg("--version"))?;
         remove_leftovers(&options.data_dir);
         let cloud_disk = has_cloud.then(|| CloudDisk::mount(&options.data_dir, options.scale.cloud_disk_mib));
         Ok(Session {
@@ -75,10 +76,7 @@ impl Session {
             is_unsteady: false,
             began,
             rounds_begun: BTreeMap::new(),
-            commit: shell::output(shell::program("git").args(["describe", "--always", "--dirty"]))
-                .unwrap_or_default()
-                .trim()
-                .to_owned(),
+            version: version.trim().to_owned(),
         })
     }
 

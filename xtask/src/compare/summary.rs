@@ -43,24 +43,43 @@ pub fn tables(figures: &Figures, rival: Contender) -> String {
     ];
     let mut out = String::new();
     for (title, lines) in parts.iter().filter(|(_, lines)| !lines.is_empty()) {
-        let name = |line: &Line<'_>| match line.unit {
-            TIME => format!("`{}`: {}", line.row.name(), line.what),
-            _ => format!("`{}`", line.row.name()),
-        };
-        out += &format!("{title}\n\n{}\n", table(lines, name));
+        out += &format!("{title}\n\n{}\n", table(lines));
     }
     out + &disks(figures) + &legend_of(parts.iter().flat_map(|(_, lines)| lines))
 }
 
-/// The table of the README.
+/// The table of the README: the range of the producers' ratios at each durability, and the number of cases that Kafka wins.
 pub fn short_table(figures: &Figures) -> String {
-    let lines = headlines(figures, Contender::Kafka);
-    format!(
-        "{}\n{}{}",
-        table(&lines, |line| line.what.to_owned()),
-        disks(figures),
-        legend_of(lines.iter())
-    )
+    let ratios = |unit, panel: usize| {
+        let mut lines = lines(figures, Contender::Kafka, unit);
+        lines.retain(|line| !matches!(line.row, Row::Light | Row::FirstRead));
+        Vec::from_iter(lines.iter().filter_map(|line| line.cells[panel].ratio()))
+    };
+    let mut out = "| durability | throughput, local disk | throughput, cloud disk | Kafka has more throughput in | Kafka has a lower p99 in |\n\
+                   |---|---|---|---|---|\n"
+        .to_owned();
+    for (index, (column, _)) in COLUMNS.iter().enumerate() {
+        let of_disks = |unit| [index, index + COLUMNS.len()].map(|panel| ratios(unit, panel));
+        let cases = |unit, is_lost: fn(&&f64) -> bool| {
+            let all = of_disks(unit).concat();
+            format!("{} of {} cases", all.iter().filter(is_lost).count(), all.len())
+        };
+        out += &format!(
+            "| {column} | {} | {} | {} |\n",
+            of_disks(RATE).map(range).join(" | "),
+            cases(RATE, |ratio| **ratio < 1.0),
+            cases(P99, |ratio| **ratio > 1.0)
+        );
+    }
+    out
+}
+
+fn range(mut ratios: Vec<f64>) -> String {
+    ratios.sort_by(f64::total_cmp);
+    let ends = ratios.first().zip(ratios.last());
+    ends.map_or("-".to_owned(), |(low, high)| {
+        format!("{low:.1} to {high:.1} × Kafka")
+    })
 }
 
 /// The figure by which a user judges each load. No throughput is left out, nor is the p99 that is worst for ringlog.
@@ -115,7 +134,11 @@ fn lines<'a>(figures: &'a Figures, rival: Contender, unit: &str) -> Vec<Line<'a>
     lines
 }
 
-fn table(lines: &[Line<'_>], name: impl Fn(&Line<'_>) -> String) -> String {
+fn table(lines: &[Line<'_>]) -> String {
+    let name = |line: &Line<'_>| match line.unit {
+        TIME => format!("`{}`: {}", line.row.name(), line.what),
+        _ => format!("`{}`", line.row.name()),
+    };
     let headings = Disk::ALL.map(|disk| COLUMNS.map(|(column, _)| format!("{} disk: {column}", disk.name())));
     let headings = headings.as_flattened();
     let mut out = format!(
@@ -215,17 +238,36 @@ mod tests {
         );
         add(&mut figures, Row::Small, RATE, Durability::Fsync, [100.0, 10.0]);
         figures.add(Row::Recover, "start", TIME, Contender::Ringlog, 70.0);
+        let tables = tables(&figures, Contender::Kafka);
+        for line in [
+            "| `small` | MB/s |  |  |  | **2** (400 / 200) | **10** (100 / 10) | **0.5** (100 / 200) |",
+            "| `recover`: start | ms |  |  | 70 / - |  |  |  |",
+        ] {
+            assert!(tables.contains(line), "{tables}");
+        }
+    }
+
+    #[test]
+    fn the_readme_counts_the_producer_loads_that_kafka_wins() {
+        let mut figures = Figures::default();
+        for (row, ours) in [
+            (Row::Small, 5.0),
+            (Row::Retention, 40.0),
+            (Row::Spread6x15, 20.0),
+            (Row::FirstRead, 90.0),
+        ] {
+            for unit in [RATE, P99] {
+                add(&mut figures, row, unit, Durability::Fsync, [ours, 10.0]);
+            }
+        }
         assert_eq!(
-            Vec::from_iter(short_table(&figures).trim().lines().skip(2)),
-            [
-                "| small | MB/s |  |  |  | **2** (400 / 200) | **10** (100 / 10) | **0.5** (100 / 200) |",
-                "| start | ms |  |  | 70 / - |  |  |  |"
-            ]
+            short_table(&figures).lines().nth(3),
+            Some("| both fsync | - | 0.5 to 4.0 × Kafka | 1 of 3 cases | 2 of 3 cases |")
         );
     }
 
     #[test]
-    fn the_readme_shows_the_light_load_and_the_worst_latency() {
+    fn the_chart_shows_the_light_load_and_the_worst_latency() {
         let mut figures = Figures::default();
         for (row, ours) in [(Row::Small, 2.0), (Row::Spread1000x2, 9.0), (Row::Light, 1.0)] {
             add(&mut figures, row, P99, Durability::Fsync, [ours, 3.0]);
