@@ -10,7 +10,7 @@ use bytes::{Bytes, BytesMut};
 use engine::batch::Batches;
 use kafka_protocol::messages::FetchResponse;
 use kafka_protocol::protocol::Decodable;
-use mirror::copy::{Action, LogFacts, MirrorLog, PartitionCopy, Response, Terms};
+use mirror::copy::{Action, Leadership, LogFacts, MirrorLog, PartitionCopy, Response};
 use net::fetch::{ConsumerFetchResponse, ConsumerFetchedPartition, TOPIC_ID_SINCE};
 use net::message::encode_response;
 use reactor::Instant;
@@ -91,13 +91,13 @@ fn assert_same(version: i16, response: &ConsumerFetchResponse, expected: &FetchR
 /// Passes the partition to a mirror whose log ends at `end`, and checks the actions.
 fn pass_to_rules(end: Offset, fetched: &ConsumerFetchedPartition) {
     let (now, log) = (Instant::default(), CompactedLog { end });
-    let terms = Terms {
+    let leadership = Leadership {
         leader_epoch: MIRROR_EPOCH,
         source_topic_id: Uuid::nil(),
         created_ms: 0,
         may_be_adopted: false,
     };
-    let mut copy = PartitionCopy::new(now, 0, terms, None);
+    let mut copy = PartitionCopy::new(now, 0, leadership, None);
     copy.handle_log(LogFacts {
         start: Offset::ZERO,
         end,

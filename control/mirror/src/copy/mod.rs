@@ -24,7 +24,6 @@ mod run;
 #[cfg(test)]
 mod tests;
 
-pub use message::Leadership as Terms;
 pub use message::{
     Action, Leadership, LogFacts, MirrorLog, NeedsLog, Position, Response, SourceRequest, Truncation,
 };
