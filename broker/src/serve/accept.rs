@@ -45,6 +45,10 @@ pub async fn accept(listener: Listener, name: String, node: Arc<Node>, main: Rc<
                 return;
             }
         };
+        // A hung disk may block the shards. The client would wait for one of them, instead of asking another broker.
+        if node.session.is_out_of_service(reactor::now()) {
+            continue;
+        }
         let peer = incoming.peer_addr();
         if let Err(cause) = node.admissions.check_rate(&name, peer.ip()) {
             node.rejection_log.log(&Rejected {
