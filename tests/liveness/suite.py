@@ -16,42 +16,22 @@ from functools import partial
 from pathlib import Path
 
 # after the harness, which also has a suite.py
-sys.path.extend(str(Path(__file__).resolve().parents[1] / folder) for folder in ["cluster", "storage/damage"])
+sys.path.extend(str(Path(__file__).resolve().parents[1] / folder) for folder in ["liveness", "cluster", "storage/damage"])
 
 import drills
 import history
 import rounds
 from cluster import Cluster
-from storage import SmallDisk, fill_completely
-from suite import TARGET, Skip, command
+from hung_disks import hung_disk, mount_disk
+from storage import fill_completely
+from suite import TARGET, Skip
 
 ROUNDS = {"quick": 3, "thorough": 25, "long": 100}
 # Two shards keep the journals within the disk on any machine.
 SETTINGS = {"min.insync.replicas": "2", "transaction.state.log.num.partitions": "1", "offsets.topic.num.partitions": "1",
             "ringlog.cores": ",".join(map(str, sorted(os.sched_getaffinity(0))[:2]))}
-DISK_MIB = 2048
 # Longer than the longest stall that ringlog aims at. A fault then stays until all clients are served.
 FAULT_SECONDS = 20
-
-
-def mount_disk(node, cleanup):
-    """The broker's device is a file in an outer file system. Freezing that one hangs the device, and leaves the page cache working."""
-    node.outer_disk = SmallDisk(node.home, DISK_MIB * 3 // 2)
-    cleanup.callback(node.outer_disk.remove)
-    node.disk = SmallDisk(node.outer_disk.mount, DISK_MIB)
-    cleanup.callback(node.disk.remove)
-    node.data_dir = node.disk.mount / "data"
-
-
-@contextmanager
-def hung_disk(cluster, victim, _):
-    outer = cluster[victim].outer_disk.mount
-    assert outer.is_mount(), "fsfreeze would freeze the machine's own file system"
-    try:
-        command(["fsfreeze", "--freeze", outer])
-        yield
-    finally:
-        command(["fsfreeze", "--unfreeze", outer])
 
 
 @contextmanager
@@ -76,7 +56,7 @@ def cut(begin):
 
 
 FAULTS = {
-    "a hung disk": hung_disk,
+    "a hung disk": lambda cluster, victim, _: hung_disk(cluster[victim]),
     "a full disk": full_disk,
     "a cut from the brokers and the store": cut(lambda cluster, victim, _: cluster.isolate(victim)),
     "a cut from the store": cut(lambda cluster, victim, _: cluster.isolate_from_store(victim)),

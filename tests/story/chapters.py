@@ -2,8 +2,11 @@
 
 import json
 import os
+import signal
+import socket
 import tempfile
-from contextlib import ExitStack
+import time
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import history
@@ -11,8 +14,10 @@ import ledger
 import replicas
 import upgrade
 from admins import DEAD, DISK_PERCENT, MODE, WINDOW
-from broker import RINGLOG
-from ledger import READER, TOPICS, WRITERS, Run
+from broker import RINGLOG, suspend
+from hung_disks import hung_disk, mount_disk
+from ledger import PARTITIONS, READER, TOPICS, WRITERS, Run
+from links import Link
 from places import Store
 from round_trip import security
 from shell import Shell
@@ -20,7 +25,6 @@ from sites import Site
 from waiting import SECONDS, eventually, same
 
 ORDERS, PAYMENTS = TOPICS
-LINK = "east"
 
 
 class Story(ExitStack):
@@ -122,7 +126,7 @@ def roll(story):
 def grow(story):
     """the cluster grows to five, and the balancer gives the new brokers replicas and leaders"""
     east = story.east
-    east.add_brokers(2)
+    east.add_brokers(2, prepare=lambda node: mount_disk(node, story))
     east.configure({MODE: "on", WINDOW: 2000, DISK_PERCENT: 98})  # the machine's disk may be nearly full
     eventually(lambda: all(east.replicas_on(broker, *TOPICS) and east.brokers()[broker]["leads"] for broker in [4, 5]), "load on the new brokers")
     east.await_idle()
@@ -181,22 +185,63 @@ def damage(story):
     story.load.await_commits()
 
 
+def start_standby(story, name, source):
+    """Starts a cluster that mirrors `source`. Returns its link, which has the name of the source."""
+    links = story.folder / f"links-{name}"
+    links.mkdir()
+    source.write_login(links / "source.properties", "mirror", {"bootstrap.servers": source.bootstrap})
+    site = story.found(name, {"ringlog.mirror.config.dir": links, "ringlog.mirror.refresh.ms": 1000})
+    flags = f"--source {source.bootstrap} --source-config source.properties"
+    site.text(f"mirror check {flags}")
+    site.text(f"mirror create {source.name} {flags} --tiered")
+    for topic in TOPICS:
+        eventually(lambda topic=topic: site.text(f"topic describe {topic}"), f"the mirror of {topic}")
+        site.text(f"consume {topic} --from earliest --count 1")
+    return Link(source.name, source, site)
+
+
 def mirror(story):
     """a second cluster mirrors it under load, over TLS and SCRAM"""
-    east, links = story.east, story.folder / "links"
+    east = story.east
     for words in ["--topic * --operation read --operation describe-configs", "--group * --operation describe",
                   "--cluster --operation describe --operation describe-configs"]:
         east.text(f"acl add --allow-principal User:mirror {words}")
-    links.mkdir()
-    east.write_login(links / "east.properties", "mirror", {"bootstrap.servers": east.bootstrap})
-    west = story.west = story.found("west", {"ringlog.mirror.config.dir": links, "ringlog.mirror.refresh.ms": 1000})
-    source = f"--source {east.bootstrap} --source-config east.properties"
-    west.text(f"mirror check {source}")
-    west.text(f"mirror create {LINK} {source} --tiered")
-    for topic in TOPICS:
-        eventually(lambda topic=topic: west.text(f"topic describe {topic}"), f"the mirror of {topic}")
-        west.text(f"consume {topic} --from earliest --count 1")
+    story.west = start_standby(story, "west", east).target
     story.register(east)
+    story.load.await_commits()
+
+
+def await_copy(story, standby):
+    """Waits until the standby serves the transactions that are committed by now. Returns their records."""
+    records = set(ledger.records(story.runs, ledger.committed(story.runs, texts=[])))
+    eventually(lambda: same(records - set(ledger.read_all(standby)), set()), f"the copy on {standby.name}")
+    return records
+
+
+def check_closes_connections(node):
+    """The broker and its watchdog compete for each new connection, so one attempt would prove little."""
+    for _ in range(20):
+        with suppress(ConnectionResetError), socket.create_connection(node.address, timeout=2) as connection:
+            same(connection.recv(1), b"")
+
+
+def hang(story):
+    """the disk of a leader and voter hangs: the clients and the mirror continue, and the broker rejoins when its disk works again"""
+    east, node = story.east, story.east.nodes[3]
+
+    def is_leader():
+        return any(row["leader"] == node.id for row in east.partitions(*TOPICS).values())
+
+    east.await_idle()
+    east.await_in_sync()
+    eventually(is_leader, f"broker {node.id} to lead")
+    with hung_disk(node):
+        eventually(lambda: not is_leader(), "other leaders")
+        eventually(lambda: check_closes_connections(node), f"broker {node.id} to close new connections")
+        story.load.await_commits()
+        await_copy(story, story.west)
+    east.await_probe(node)
+    east.await_health()
     story.load.await_commits()
 
 
@@ -215,8 +260,8 @@ def take_over(story):
     """the second cluster takes over with all records, schemas, ACLs and offsets, and the clients continue there"""
     east, west = story.east, story.west
     await_state(west, story.east_state)
-    west.text(f"mirror promote {LINK} --yes --timeout {SECONDS}s")
-    west.text(f"mirror delete {LINK}")
+    west.text(f"mirror promote {east.name} --yes --timeout {SECONDS}s")
+    west.text(f"mirror delete {east.name}")
     east.text(f"cluster upload --wait {SECONDS}s")
     story.east_id = east.json("cluster info")["cluster_id"]
     east.shut_down()
@@ -245,7 +290,7 @@ def restore(story, name, cluster_id, state):
     ledger.check_records(site, story.runs)
     continue_on(story, site)
     ledger.compare(story.runs, [read for run in story.runs for read in run.reads()], "the group that was restored")
-    site.shut_down()
+    return site
 
 
 def restore_second(story):
@@ -254,14 +299,83 @@ def restore_second(story):
     state, cluster_id = state_of(west), west.json("cluster info")["cluster_id"]
     west.text(f"cluster upload --wait {SECONDS}s")
     west.shut_down()
-    restore(story, "south", cluster_id, state)
+    restore(story, "south", cluster_id, state).shut_down()
 
 
 def restore_first(story):
     """a cluster restored from the first one's objects has all its records, also the last release's, and the clients continue"""
     del story.runs[1:]
-    restore(story, "north", story.east_id, story.east_state)
+    story.north = restore(story, "north", story.east_id, story.east_state)
+
+
+def fail_over(story):
+    """that cluster is lost, and its lagging standby fails over: only the reported records are missing, and the clients continue"""
+    north = story.north
+    story.start_clients(north)
+    link = start_standby(story, "standby", north)
+    standby, interrupted = link.target, story.load
+    copied = await_copy(story, standby)
+    state = {subject: value for subject, value in state_of(north).items() if subject not in WRITERS}
+    eventually(lambda: same({subject: value for subject, value in state_of(standby).items() if subject in state}, state), "the standby's state")
+    # The copy ends inside a transaction, as in a disaster. The writers end later, so that the ledger has each outcome.
+    eventually(lambda: suspend_in_transaction(story, link), "an open transaction on the standby")
+    standby.text(f"mirror pause {link.name}")
+    interrupted.await_commits(interrupted.librdkafka)
+    interrupted.librdkafka.close()
+    interrupted.java.process.send_signal(signal.SIGCONT)
+    interrupted.await_commits(interrupted.java)
+    interrupted.java.close()
+    north.shut_down()
+    standby.text(f"mirror failover {link.name} --yes")
+
+    standby.text(f"mirror resume {link.name}")
+    north.start(north.nodes)
+    north.await_health()
+    ledger.check_records(north, story.runs)
+    interrupted.lost = eventually(lambda: reported_loss(link), "the report of the lost records")
+    same(interrupted.lost & copied, set())
+    north.shut_down()
+
+    starts = standby.offsets(READER)
+    assert all(starts[at] <= state[READER][at] for at in PARTITIONS), f"the reader has moved forward from {state[READER]} to {starts}"
+    continue_on(story, standby)
+    earlier = [read for read in ledger.read_all(standby) if read[2] < starts[read[:2]]]
+    ledger.compare(story.runs, earlier + story.load.reads(), "the group that has failed over")
+    standby.shut_down()
     story.bucket.verify()
 
 
-CHAPTERS = [begin, roll, grow, lose, damage, mirror, read_first, take_over, restore_second, restore_first]
+def suspend_in_transaction(story, link):
+    """Lets Java's writer run for a moment. Returns whether it has stopped in a transaction of which the standby has records."""
+    def is_open():
+        return any((row["transactional_id"], row["state"]) == ("shop-java", "Ongoing") for row in link.source.json("transaction list"))
+
+    story.load.java.process.send_signal(signal.SIGCONT)
+    time.sleep(0.01)
+    suspend(story.load.java.process)
+    if not is_open():
+        return False
+    written = set(ledger.read_all(link.source, "read_uncommitted"))
+    eventually(lambda: written <= set(ledger.read_all(link.target, "read_uncommitted")), "the copy of the open transaction")
+    ended = {one.text for run in story.runs for one in run.transactions()}
+    return is_open() and any(read[3].startswith("shop-java") and read[3] not in ended for read in written)
+
+
+def reported_loss(link):
+    """The source's records that the status lists as never copied, or as aborted by the failover."""
+    writers = {row["producer_id"]: row["transactional_id"] for row in link.source.json("transaction list")}
+    written, stray, aborted = ledger.read_all(link.source, "read_uncommitted"), set(), set()
+    for topic, count in TOPICS.items():
+        status = link.topic(topic)
+        ranges = {row["partition"]: range(row["promoted_at"], row["source_end"]) for row in status["stray_writes"]}
+        same(sorted(ranges), list(range(count)))
+        stray |= {read for read in written if read[0] == topic and read[2] in ranges[read[1]]}
+        for index, producer in status["failover"]["aborted"] if status["failover"] else []:
+            arrived = [read for read in written if read[:2] == (topic, index) and read[2] < ranges[index].start]
+            aborted.add(max(read for read in arrived if read[3].startswith(writers[producer])))
+    assert aborted, "the failover has aborted no transaction"
+    link.target.t.note(f"the failover has left {len(stray)} records behind, and aborted {len(aborted)}")
+    return stray | aborted
+
+
+CHAPTERS = [begin, roll, grow, lose, damage, mirror, hang, read_first, take_over, restore_second, restore_first, fail_over]

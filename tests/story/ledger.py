@@ -28,15 +28,16 @@ Transaction = namedtuple("Transaction", "outcome text offsets schema_id")
 
 
 class Run:
-    """Both clients on one site, as the user `shop`."""
+    """Both clients on one site, as the user `shop`. `lost` has their records that a failover has reported as lost."""
 
     def __init__(self, story, site, schema_id):
-        self.schema_id, home = schema_id, site.nodes[0].home
-        arguments = [site.bootstrap, site.name, schema_id, *[f"{topic}:{index}" for topic, index in PARTITIONS]]
+        self.schema_id, self.lost = schema_id, set()
+        home, name = site.nodes[0].home, f"{site.name}{schema_id}"
+        arguments = [site.bootstrap, name, schema_id, *[f"{topic}:{index}" for topic, index in PARTITIONS]]
         file = site.write_login(home / "shop.properties", "shop")
-        self.java = story.enter_context(Client(home, "java", java("clients-4.4.0", HERE / "Shop.java", file, *arguments)))
+        self.java = story.enter_context(Client(home, f"java-{name}", java("clients-4.4.0", HERE / "Shop.java", file, *arguments)))
         program = [CACHE / "python-drills/bin/python", HERE / "shop_client.py", librdkafka_login(site)]
-        self.librdkafka = story.enter_context(Client(home, "librdkafka", [*program, *arguments]))
+        self.librdkafka = story.enter_context(Client(home, f"librdkafka-{name}", [*program, *arguments]))
 
     def await_commits(self, *clients):
         def commits(client):
@@ -68,14 +69,26 @@ def committed(runs, texts):
     return [one for run in runs for one in run.transactions() if one.outcome == "committed" or (one.outcome == "unknown" and one.text in texts)]
 
 
+def records(runs, transactions):
+    """Topic, partition, offset and text of each record of these transactions, unless a failover has lost it."""
+    written = [(*at, offset, one.text) for one in transactions for at, offset in zip(PARTITIONS, one.offsets, strict=True)]
+    return [record for record in written if not any(record in run.lost for run in runs)]
+
+
 def compare(runs, reads, reader):
     """`reads` has topic, partition, offset and text. They must be exactly the committed records, each partition's in the order of offsets."""
-    told = [(*at, offset, one.text) for one in committed(runs, {read[3] for read in reads})
-            for at, offset in zip(PARTITIONS, one.offsets, strict=True)]
+    told = records(runs, committed(runs, {read[3] for read in reads}))
     lost, extra = sorted(Counter(told) - Counter(reads)), sorted(Counter(reads) - Counter(told))
     assert told and not lost and not extra, \
         f"of {len(told)} records, {reader} lacks {len(lost)}: {lost[:3]}; it has {len(extra)} aborted, doubled or moved ones: {extra[:3]}"
     assert sorted(reads, key=lambda read: read[:2]) == sorted(told), f"{reader} has the records in another order"
+
+
+def read_all(site, isolation="read_committed"):
+    """Unlike kcat, this read also ends while the writers continue."""
+    flags = f"--from earliest --to-end --isolation-level {isolation} --json"
+    rows = [json.loads(line) for topic in TOPICS for line in site.text(f"consume {topic} {flags}").splitlines()]
+    return [(row["topic"], row["partition"], row["offset"], row["key"]) for row in rows]
 
 
 def check_records(site, runs):
@@ -92,7 +105,7 @@ def check_records(site, runs):
     flags = "--from earliest --to-end --isolation-level read_committed --decode --json"
     rows = [json.loads(line) for topic in TOPICS for line in site.text(f"consume {topic} {flags}").splitlines()]
     compare(runs, [(row["topic"], row["partition"], row["offset"], row["value"]["text"]) for row in rows], f"ringlog consume on {site.name}")
-    transactions = committed(runs, {read[3] for read in reads})
+    transactions = [one for one in committed(runs, {read[3] for read in reads}) if records(runs, [one])]
     same({(row["value"]["text"], row["value_schema_id"]) for row in rows}, {(one.text, one.schema_id) for one in transactions})
     for writer in WRITERS:
         last = [one for one in transactions if one.text.startswith(writer)][-1]

@@ -44,19 +44,24 @@ class Site(Admin):
         append(file, self.properties_of(user) | (more or {}))
         return file
 
-    def add_brokers(self, count, program=RINGLOG):
-        """The first three brokers are the voters."""
+    def add_brokers(self, count, program=RINGLOG, prepare=lambda node: None):
+        """The first three brokers are the voters. `prepare` may give a broker another log directory."""
         new = [Node(self, len(self.nodes) + number + 1, {}) for number in range(count)]
         self.t.keep(*new)
         self.nodes += new
         for node in new:
+            prepare(node)
             append(node.home / "server.properties", self.settings | {
                 "node.id": node.id, "log.dirs": node.data_dir, "listeners": f"SASL_SSL://{node.bootstrap}",
                 "ringlog.store": "quorum://" + ",".join(voter.voter for voter in self.nodes[:3]),
                 "ringlog.control.listener": f"{node.host}:{node.controller_port}", "ringlog.admin.listener": f"{node.host}:{node.admin_port}"})
             node.program = program
+        self.start(new)
+
+    def start(self, nodes):
+        for node in nodes:
             node.spawn()
-        for node in new:
+        for node in nodes:
             node.await_ready()
         self.await_running()
 

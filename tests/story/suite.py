@@ -1,10 +1,11 @@
-"""One story, in which the features meet: a secured cluster of the last release is upgraded, grown, damaged, mirrored and restored."""
+"""The features together: a secured cluster of the last release is upgraded, grown, damaged, mirrored, restored and failed over."""
 
 import sys
 from pathlib import Path
 
 # after the harness, which also has a suite.py
-sys.path.extend(str(Path(__file__).resolve().parents[1] / folder) for folder in ["story", "released", "balance", "tiered", "storage/damage"])
+sys.path.extend(str(Path(__file__).resolve().parents[1] / folder)
+                for folder in ["story", "released", "balance", "tiered", "storage/damage", "liveness", "mirror"])
 
 from chapters import CHAPTERS, Story
 from suite import TARGET, Skip

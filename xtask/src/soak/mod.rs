@@ -30,7 +30,7 @@ The minutes are those of the last three parts. The builds and the other parts co
                   stores       tiered storage with all its cases: SeaweedFS, MinIO, Azurite and a slow link
                   mirrors      mirrors of three Kafka brokers: elections, kill -9, Kafka Streams, 10,000 idle partitions
                   balance      the balancer with all its cases: kill -9 in each phase, rolling restarts, etcd and ZooKeeper
-                  story        one cluster of the last release is upgraded, grown, damaged, mirrored and restored, under load
+                  story        one cluster of the last release is upgraded, grown, damaged, mirrored, restored and failed over
                   runtimes     the packages in Docker, Podman, Compose and Testcontainers, and under systemd with a power cut
                   arm64        the packages for ARM64 under QEMU: hardware CRC, kcat, and the data of the releases
                   suites       the suites in a random order, against the release build
