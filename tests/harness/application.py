@@ -59,4 +59,5 @@ class Application(Client):
     """A JVM."""
 
     def __init__(self, folder, jars, *arguments):
-        super().__init__(folder, "application", java(jars, *arguments))
+        # Flink leaves its temporary folders behind when it is killed.
+        super().__init__(folder, "application", java(jars, f"-Djava.io.tmpdir={folder}", *arguments))

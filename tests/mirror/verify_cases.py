@@ -10,7 +10,7 @@ from waiting import SECONDS, eventually, same
 
 
 def run(t, lab):
-    lab.cases(planted, *([] if t.pace == "quick" else [verified, stray, many_keys]))
+    lab.cases(planted, *([] if t.pace == "quick" else [verified, promoted_writes, many_keys]))
 
 
 def verify(link, *flags, seconds=SECONDS):
@@ -116,7 +116,7 @@ def verified(scene):
     assert "stayed on the source" in str(assert_verified(link)["not_compared"])
 
 
-def stray(scene):
+def promoted_writes(scene):
     """after a promotion, new records are a difference only on the source"""
     link = scene.link()
     link.source.write(link.source.create(scene.name), ["copied"])
