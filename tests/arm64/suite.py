@@ -26,9 +26,9 @@ def run(t):
         log = home / "instructions.txt"
         round_trip(t, QEMU_CPU="cortex-a53", QEMU_LOG="in_asm", QEMU_LOG_FILENAME=str(log))
         command(["grep", "-q", "crc32cx", log])
-    for kib in [16, 64]:
-        with t.case(f"records survive kill -9 if the C library reports pages of {kib} KiB"):
-            round_trip(t, QEMU_PAGESIZE=str(kib << 10))
+    # With 64 KiB, QEMU 7.2 maps only a part of the dynamic loader's last page, and an access to the rest fails.
+    with t.case("records survive kill -9 if the C library reports pages of 16 KiB"):
+        round_trip(t, QEMU_PAGESIZE="16384")
 
 
 def debian(t, files):
