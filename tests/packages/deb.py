@@ -52,7 +52,9 @@ def unit_profile():
     while groups := {name for name in names if name.startswith("@")}:
         members = re.findall(r"^ +([@\w-]+)$", command(["systemd-analyze", "syscall-filter", *groups])[1], re.M)
         names = (names - groups) | set(members)
-    return {"syscalls": [{"action": "SCMP_ACT_ALLOW", "names": sorted(names)}]}
+    # Where systemd's groups lack cachestat, the unit answers it with EPERM, and the broker has a fallback. Any other gap kills it here.
+    refused = {"action": "SCMP_ACT_ERRNO", "names": sorted({"cachestat"} - names)}
+    return {"syscalls": [{"action": "SCMP_ACT_ALLOW", "names": sorted(names)}, refused]}
 
 
 def run(t, package, home):
