@@ -64,12 +64,14 @@ pub fn search_for(time: Duration, seed: u64) -> Done {
     search(targets, seconds_of, seed as u32)
 }
 
-/// Seconds of a target in a search of 12 minutes on two cores.
+/// Seconds of a target in a search of 13 minutes on two cores.
 fn weight(target: &str) -> u64 {
     match target {
         // After a crash, these two parsers decide which records survive.
         "segment_recovery" | "journal_file" => 600,
-        "log_operations" | "record_batch" => 2 * SECONDS,
+        // Each input creates a log, and may restart it several times, so a second covers only some dozen inputs.
+        "log_operations" => 150,
+        "record_batch" => 2 * SECONDS,
         _ if SMALL.contains(&target) => 4,
         _ => SECONDS,
     }
@@ -161,13 +163,13 @@ mod tests {
 
     /// fuzz/README.md promises this time. A new or renamed target must not take it away.
     #[test]
-    fn twelve_minutes_give_ten_to_the_parsers_of_the_log_and_the_journal() {
+    fn thirteen_minutes_give_ten_to_the_parsers_of_the_log_and_the_journal() {
         let targets = targets().expect("the folder is readable");
         let total_weight = targets.iter().map(|target| weight(target)).sum();
-        let time = Duration::from_secs(12 * 60 - 1); // the soak's clock is already running
+        let time = Duration::from_secs(13 * 60 - 1); // the soak's clock is already running
         for lanes in [2, 64] {
             let is_long =
-                |target: &&String| (600..720).contains(&share_seconds(target, total_weight, time, lanes));
+                |target: &&String| (600..780).contains(&share_seconds(target, total_weight, time, lanes));
             let long: Vec<&str> = targets.iter().filter(is_long).map(String::as_str).collect();
             assert!(
                 long.contains(&"segment_recovery") && long.contains(&"journal_file"),
