@@ -110,8 +110,9 @@ class Session:
         return 1 if self.notes else 0
 
     def head(self):
-        commit = subprocess.run(["git", "rev-parse", "--short", "HEAD"], cwd=ROOT, stdout=subprocess.PIPE).stdout.decode().strip()
-        return (f"`cargo xtask cluster {' '.join(sys.argv[1:])}`: median of {self.options.rounds} rounds; ringlog {commit}, Kafka 4.3.1, "
+        version = subprocess.run([RINGLOG, "--version"], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+        rounds = "one round" if self.options.rounds == 1 else f"median of {self.options.rounds} rounds"
+        return (f"`cargo xtask cluster {' '.join(sys.argv[1:])}`: {rounds}; {version}, Kafka 4.3.1, "
                 f"etcd 3.4, ZooKeeper 3.8; all on one machine. {datetime.now(timezone.utc):%Y-%m-%d %H:%M} UTC.")
 
     def report(self):
