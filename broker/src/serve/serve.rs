@@ -500,6 +500,7 @@ fn control_network(
             protection,
             QuorumApis { meeting },
         )),
+        #[allow(unreachable_patterns, reason = "a build may have no other store")]
         _ => Some(control_channel::network(
             listener,
             host,
