@@ -48,33 +48,39 @@ pub fn tables(figures: &Figures, rival: Contender) -> String {
     out + &disks(figures) + &legend_of(parts.iter().flat_map(|(_, lines)| lines))
 }
 
-/// The table of the README: the range of the producers' ratios at each durability, and the number of cases that Kafka wins.
+/// The table of the README: the range of the producers' ratios at each durability, and the number of cases that Kafka wins. The
+/// legend is that of the chart, which follows the table.
 pub fn short_table(figures: &Figures) -> String {
-    let ratios = |unit, panel: usize| {
+    let [rates, latencies] = [RATE, P99].map(|unit| {
         let mut lines = lines(figures, Contender::Kafka, unit);
         lines.retain(|line| !matches!(line.row, Row::Light | Row::FirstRead));
-        Vec::from_iter(lines.iter().filter_map(|line| line.cells[panel].ratio()))
-    };
+        lines
+    });
     let mut out = "| durability | throughput, local disk | throughput, cloud disk | Kafka has more throughput in | Kafka has a lower p99 in |\n\
                    |---|---|---|---|---|\n"
         .to_owned();
     for (index, (column, _)) in COLUMNS.iter().enumerate() {
-        let of_disks = |unit| [index, index + COLUMNS.len()].map(|panel| ratios(unit, panel));
-        let cases = |unit, is_lost: fn(&&f64) -> bool| {
-            let all = of_disks(unit).concat();
+        let of_disks = |lines: &[Line<'_>]| {
+            [index, index + COLUMNS.len()]
+                .map(|panel| Vec::from_iter(lines.iter().filter_map(|line| line.cells[panel].ratio())))
+        };
+        let cases = |lines: &[Line<'_>], is_lost: fn(&&f64) -> bool| {
+            let all = of_disks(lines).concat();
             format!("{} of {} cases", all.iter().filter(is_lost).count(), all.len())
         };
         out += &format!(
             "| {column} | {} | {} | {} |\n",
-            of_disks(RATE).map(range).join(" | "),
-            cases(RATE, |ratio| **ratio < 1.0),
-            cases(P99, |ratio| **ratio > 1.0)
+            of_disks(&rates).map(range).join(" | "),
+            cases(&rates, |ratio| **ratio < 1.0),
+            cases(&latencies, |ratio| **ratio > 1.0)
         );
     }
-    out
+    out + &legend_of(headlines(figures, Contender::Kafka).iter())
 }
 
-fn range(mut ratios: Vec<f64>) -> String {
+/// Rounds down, so that the table never claims more than was measured.
+fn range(ratios: Vec<f64>) -> String {
+    let mut ratios = Vec::from_iter(ratios.iter().map(|ratio| (ratio * 10.0).floor() / 10.0));
     ratios.sort_by(f64::total_cmp);
     let ends = ratios.first().zip(ratios.last());
     ends.map_or("-".to_owned(), |(low, high)| {
@@ -212,6 +218,7 @@ impl Cell<'_> {
 
 #[cfg(test)]
 mod tests {
+    use super::super::figures::Mark;
     use super::*;
 
     fn add(figures: &mut Figures, row: Row, unit: &'static str, durability: Durability, values: [f64; 2]) {
@@ -243,7 +250,7 @@ mod tests {
             "| `small` | MB/s |  |  |  | **2** (400 / 200) | **10** (100 / 10) | **0.5** (100 / 200) |",
             "| `recover`: start | ms |  |  | 70 / - |  |  |  |",
         ] {
-            assert!(tables.contains(line), "{tables}");
+            assert!(tables.lines().any(|found| found == line), "{tables}");
         }
     }
 
@@ -251,7 +258,7 @@ mod tests {
     fn the_readme_counts_the_producer_loads_that_kafka_wins() {
         let mut figures = Figures::default();
         for (row, ours) in [
-            (Row::Small, 5.0),
+            (Row::Small, 5.9),
             (Row::Retention, 40.0),
             (Row::Spread6x15, 20.0),
             (Row::FirstRead, 90.0),
@@ -260,8 +267,12 @@ mod tests {
                 add(&mut figures, row, unit, Durability::Fsync, [ours, 10.0]);
             }
         }
+        let (case, what) = (figures.lines[0].case, Row::Small.name());
+        figures.mark(case, what, RATE, Contender::Kafka, Mark::Unsteady);
+        let table = short_table(&figures);
+        assert!(table.contains(Mark::Unsteady.meaning()), "{table}");
         assert_eq!(
-            short_table(&figures).lines().nth(3),
+            table.lines().nth(3),
             Some("| both fsync | - | 0.5 to 4.0 × Kafka | 1 of 3 cases | 2 of 3 cases |")
         );
     }
