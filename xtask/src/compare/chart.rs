@@ -5,7 +5,7 @@
 
 use super::broker::Contender;
 use super::case::Disk;
-use super::figures::{Figures, RATE};
+use super::figures::{Figures, Mark, RATE};
 use super::summary::{self, COLUMNS};
 
 const LABELS_WIDTH: f64 = 450.0;
@@ -25,7 +25,10 @@ pub fn svg(figures: &Figures, rival: Contender) -> String {
     let panels = Disk::ALL.map(|disk| COLUMNS.map(|(column, _)| (disk, column)));
     let panels = panels.as_flattened();
     let width = LABELS_WIDTH + PANEL_WIDTH * panels.len() as f64;
-    let height = HEAD_HEIGHT + LINE_HEIGHT * lines.len() as f64 + 10.0;
+    let signs = String::from_iter(lines.iter().flat_map(|line| &line.cells).map(|cell| cell.signs()));
+    let marks = Vec::from_iter(Mark::ALL.into_iter().filter(|mark| signs.contains(mark.sign())));
+    let bottom = HEAD_HEIGHT + LINE_HEIGHT * lines.len() as f64;
+    let height = bottom + LINE_HEIGHT * marks.len() as f64 + 10.0;
     let mut out = vec![
         format!(
             r##"<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}" font-family="sans-serif" font-size="12" fill="#1f2328">"##
@@ -66,8 +69,17 @@ pub fn svg(figures: &Figures, rival: Contender) -> String {
         ));
         out.push(text(x, HEAD_HEIGHT - 10.0, "middle", "inherit", column));
         out.push(format!(
-            r##"<path d="M{x} {HEAD_HEIGHT}V{}" stroke="#59636e"/>"##,
-            height - 10.0
+            r##"<path d="M{x} {HEAD_HEIGHT}V{bottom}" stroke="#59636e"/>"##
+        ));
+    }
+    for (index, mark) in marks.iter().enumerate() {
+        let legend = format!("{} {}", mark.sign(), mark.meaning());
+        out.push(text(
+            10.0,
+            bottom + LINE_HEIGHT * (index + 1) as f64,
+            "start",
+            "inherit",
+            &legend,
         ));
     }
     out.join("\n") + "\n</svg>\n"
@@ -106,7 +118,7 @@ fn text(x: f64, y: f64, anchor: &str, colour: &str, content: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::figures::{Mark, P99, TIME};
+    use super::super::figures::{P99, TIME};
     use super::super::row::Row;
     use super::*;
 
@@ -130,5 +142,6 @@ mod tests {
         }
         assert_eq!(svg.matches(">2.0×<").count(), 2);
         assert!(svg.contains(">100×+<") && svg.contains("a &lt; b"));
+        assert!(svg.contains(Mark::Unsteady.meaning()) && !svg.contains(Mark::Saturated.meaning()));
     }
 }

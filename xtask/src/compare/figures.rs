@@ -21,7 +21,7 @@ pub enum Mark {
 impl Mark {
     pub const ALL: [Mark; 2] = [Mark::Saturated, Mark::Unsteady];
 
-    fn sign(self) -> char {
+    pub fn sign(self) -> char {
         match self {
             Mark::Saturated => '*',
             Mark::Unsteady => '+',

@@ -48,8 +48,7 @@ pub fn tables(figures: &Figures, rival: Contender) -> String {
     out + &disks(figures) + &legend_of(parts.iter().flat_map(|(_, lines)| lines))
 }
 
-/// The table of the README: the range of the producers' ratios at each durability, and the number of cases that Kafka wins. The
-/// legend is that of the chart, which follows the table.
+/// The table of the README: the range of the producers' ratios at each durability, and the number of cases that Kafka wins.
 pub fn short_table(figures: &Figures) -> String {
     let [rates, latencies] = [RATE, P99].map(|unit| {
         let mut lines = lines(figures, Contender::Kafka, unit);
@@ -75,7 +74,7 @@ pub fn short_table(figures: &Figures) -> String {
             cases(&latencies, |ratio| **ratio > 1.0)
         );
     }
-    out + &legend_of(headlines(figures, Contender::Kafka).iter())
+    out
 }
 
 /// Rounds down, so that the table never claims more than was measured.
@@ -218,7 +217,6 @@ impl Cell<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::figures::Mark;
     use super::*;
 
     fn add(figures: &mut Figures, row: Row, unit: &'static str, durability: Durability, values: [f64; 2]) {
@@ -267,12 +265,8 @@ mod tests {
                 add(&mut figures, row, unit, Durability::Fsync, [ours, 10.0]);
             }
         }
-        let (case, what) = (figures.lines[0].case, Row::Small.name());
-        figures.mark(case, what, RATE, Contender::Kafka, Mark::Unsteady);
-        let table = short_table(&figures);
-        assert!(table.contains(Mark::Unsteady.meaning()), "{table}");
         assert_eq!(
-            table.lines().nth(3),
+            short_table(&figures).lines().nth(3),
             Some("| both fsync | - | 0.5 to 4.0 × Kafka | 1 of 3 cases | 2 of 3 cases |")
         );
     }
