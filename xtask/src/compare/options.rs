@@ -107,7 +107,7 @@ impl Scale {
             warm_min: Duration::from_secs(70),
             warm_max: Duration::from_secs(120),
             measured: Duration::from_secs(10),
-            shared_warm_max: Duration::from_secs(120),
+            shared_warm_max: Duration::from_secs(210),
             turn_warm: Duration::from_secs(1),
             turn: Duration::from_secs(3),
             kept_bytes: 500 << 20,
