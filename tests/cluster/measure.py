@@ -25,7 +25,7 @@ import history  # noqa: E402
 from broker import RINGLOG, ROOT  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from load import Load  # noqa: E402
-from suite import wait_until  # noqa: E402
+from suite import command, wait_until  # noqa: E402
 from wire import CREATE_TOPICS, Wire, create_topic_body  # noqa: E402
 
 REPORT = ROOT / "target/compare/cluster.md"
@@ -110,7 +110,7 @@ class Session:
         return 1 if self.notes else 0
 
     def head(self):
-        version = subprocess.run([RINGLOG, "--version"], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+        version = command([RINGLOG, "--version"])[1].strip()
         rounds = "one round" if self.options.rounds == 1 else f"median of {self.options.rounds} rounds"
         return (f"`cargo xtask cluster {' '.join(sys.argv[1:])}`: {rounds}; {version}, Kafka 4.3.1, "
                 f"etcd 3.4, ZooKeeper 3.8; all on one machine. {datetime.now(timezone.utc):%Y-%m-%d %H:%M} UTC.")
