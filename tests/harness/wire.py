@@ -7,7 +7,7 @@ import socket
 import struct
 import zlib
 
-PRODUCE, FETCH, LIST_OFFSETS, METADATA, API_VERSIONS, CREATE_TOPICS = 0, 1, 2, 3, 18, 19
+PRODUCE, FETCH, LIST_OFFSETS, METADATA, OFFSET_COMMIT, API_VERSIONS, CREATE_TOPICS = 0, 1, 2, 3, 8, 18, 19
 
 # Error codes of the protocol.
 OFFSET_OUT_OF_RANGE, CORRUPT_MESSAGE, UNKNOWN_TOPIC_OR_PARTITION, MESSAGE_TOO_LARGE = 1, 2, 3, 10
@@ -219,6 +219,12 @@ class Wire:
         rest = self.call(LIST_OFFSETS, 1, int32(-1) + int32(1) + string(topic) + int32(1) + int32(partition) + int64(-1))
         error, _, offset = struct.unpack(">hqq", rest[-18:])
         return error, offset
+
+    def commit(self, group, topic, offset):
+        """Commits the offset of partition 0, without being a member. Returns the error code."""
+        partition = int32(1) + int32(0) + int64(offset) + string("")
+        body = string(group) + int32(-1) + string("") + int64(-1) + int32(1) + string(topic) + partition
+        return int.from_bytes(self.call(OFFSET_COMMIT, 2, body)[-2:], "big")
 
     def create_topic(self, topic, partitions=1, replicas=1, **configs):
         rest = self.call(CREATE_TOPICS, 2, create_topic_body(topic, partitions, replicas, **configs))

@@ -1,11 +1,13 @@
 """Groups move to ringlog without a gap or a repeat."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 from movers import CONSUMERS, mover, with_librdkafka
 from waiting import eventually, same
 
 
 def run(t, lab):
-    lab.cases(libraries, protocols, lagging, *([] if t.pace == "quick" else [shares]))
+    lab.cases(libraries, protocols, racing, lagging, *([] if t.pace == "quick" else [shares]))
 
 
 def libraries(scene):
@@ -52,6 +54,38 @@ def protocols(scene):
         await_rounds()
         same(target.committed(group, topic)[0], 20)
         assert group in link.status()["groups"]["moved"], link.explain()
+
+
+def racing(scene):
+    """a commit that arrives between the link's read and its write is neither overwritten nor deleted"""
+    source, target = scene.ringlog(), scene.ringlog()
+    topic = source.create("racing")
+    source.write(topic, ["x"] * 10)
+    link = scene.link(source, target).create()
+
+    def commit(side, groups, offset):
+        side.committed(groups[0], topic)  # creates the topic of the offsets
+        with side.wire() as wire:
+            for group in groups:
+                eventually(lambda group=group: same(wire.commit(group, topic, offset), 0), f"the commit of {group}")
+
+    changes = {"copied": lambda groups: commit(source, groups, 2), "deleted": lambda groups: source.run("group", "delete", *groups)}
+    for name, change in changes.items():
+        # The link reads these groups at once, and then writes them in order. The client begins at the other end.
+        groups = [f"racing-{name}-{index:02}" for index in range(30)]
+        commit(source, groups, 1)
+        link.await_offset(groups[-1], topic)
+        link.pause()
+        change(groups)
+        with ThreadPoolExecutor() as threads:
+            resumed = threads.submit(link.run, "resume")
+            eventually(lambda groups=groups: target.committed(groups[0], topic)[0] != 1, "the link's first write", every=0)
+            commit(target, groups[::-1], 3)
+            resumed.result()
+        for offset in [1, 2]:  # a whole round passes
+            commit(source, ["racing-staying"], offset)
+            link.await_offset("racing-staying", topic)
+        same({group: found for group in groups if (found := target.committed(group, topic)[0]) != 3}, {})
 
 
 def lagging(scene):

@@ -2,9 +2,9 @@
 
 from cluster import Reader
 from suite import wait_until
-from wire import Wire, int8, int32, int64, string
+from wire import Wire, int8, string
 
-OFFSET_COMMIT, FIND_COORDINATOR = 8, 10
+FIND_COORDINATOR = 10
 COORDINATOR_NOT_AVAILABLE = 15
 
 
@@ -21,27 +21,20 @@ def coordinator(cluster, group):
     return wait_until(ask, "a coordinator")
 
 
-def commit(wire, group, topic, offset):
-    """Error code of the commit's only partition."""
-    partition = int32(1) + int32(0) + int64(offset) + string("")
-    body = string(group) + int32(-1) + string("") + int64(-1) + int32(1) + string(topic) + partition
-    return int.from_bytes(wire.call(OFFSET_COMMIT, 2, body)[-2:], "big")
-
-
 def run(t, cluster):
     with t.case("a follower that hangs delays offset commits by at most offsets.commit.timeout.ms"):
         cluster.create_topic("read", 1)
         number = coordinator(cluster, "readers")
         cluster.await_in_sync("__consumer_offsets")
         with Wire(cluster[number].address) as wire:
-            wait_until(lambda: commit(wire, "readers", "read", 1) == 0, "a first commit")
+            wait_until(lambda: wire.commit("readers", "read", 1) == 0, "a first commit")
             hanging = next(other for other in cluster.others(number) if other != cluster.controller())
             cluster.pause(hanging)
             try:
                 # The follower stays in the ISR for a minute. A commit that waited for it would succeed after that.
-                error = commit(wire, "readers", "read", 2)
+                error = wire.commit("readers", "read", 2)
                 assert error == COORDINATOR_NOT_AVAILABLE, f"error {error}"
             finally:
                 cluster.resume(hanging)
-            wait_until(lambda: commit(wire, "readers", "read", 3) == 0, "commits to succeed again")
+            wait_until(lambda: wire.commit("readers", "read", 3) == 0, "commits to succeed again")
             cluster.await_in_sync("__consumer_offsets")

@@ -44,6 +44,9 @@ crate::structures! {
         10_000 failover_offset: Offset [since 8] = Offset::NONE,
         /// ringlog: the copied commit lies beyond the end of the mirror.
         10_001 is_ahead: bool [since 8],
+        /// ringlog: the whole request fails unless this is still the committed offset. -1 = the partition has none. Such a commit of
+        /// -1 deletes the offset, because OffsetDelete has no room for a condition.
+        10_002 expected_offset: Offset [since 8] = OffsetCommitPartition::ANY_OFFSET,
     }
 
     pub struct OffsetCommitResponse {
@@ -155,6 +158,15 @@ crate::layouts! {
         partition_index, committed_offset, committed_leader_epoch [since 2], committed_metadata
     }
     impl<InTransaction> for OffsetCommitTopicResponse { name [until 5], topic_id [since 6], partitions }
+}
+
+impl OffsetCommitPartition {
+    /// The `expected_offset` of an unconditional commit.
+    const ANY_OFFSET: Offset = Offset(-2);
+
+    pub fn is_conditional(&self) -> bool {
+        self.expected_offset != Self::ANY_OFFSET
+    }
 }
 
 /// The first version of OffsetFetch with several groups. Older messages have the fields of one group in place of the

@@ -37,6 +37,7 @@ const COMMIT_FRAMING_BYTES: usize = 112;
 /// ringlog's tagged fields of a partition in OffsetCommit and OffsetFetch.
 const FAILOVER_OFFSET_TAG: i32 = 10_000;
 const AHEAD_TAG: i32 = 10_001;
+const EXPECTED_OFFSET_TAG: i32 = 10_002;
 
 /// Offsets by topic and partition.
 pub type Offsets = BTreeMap<(String, i32), i64>;
@@ -151,6 +152,9 @@ impl Cluster {
 
     /// One try to store commits with their epochs and metadata. A group with members rejects them with NON_EMPTY_GROUP. After another
     /// error, any of them may be stored: an error of one partition does not stop the others.
+    ///
+    /// With `expected`, ringlog answers UNSTABLE_OFFSET_COMMIT if a partition no longer has the offset that it has there. Share groups,
+    /// Kafka and releases before 0.5.0 ignore that condition.
     #[reactor::boxed(?Send)]
     pub async fn store_commits(
         &self,
@@ -158,6 +162,7 @@ impl Cluster {
         kind: GroupType,
         group: &str,
         commits: &Commits,
+        expected: Option<&Commits>,
     ) -> Result<(), AskError> {
         if kind == GroupType::Share {
             let offsets = commits
@@ -166,7 +171,7 @@ impl Cluster {
             return share_offsets::set_at(self, coordinator, group, &offsets.lean_collect()).await;
         }
         let mut result = Ok(());
-        for request in commit_requests(group, commits) {
+        for request in commit_requests(group, commits, expected) {
             for topic in self.ask_broker(coordinator, &request).await?.topics {
                 for partition in &topic.partitions {
                     let code = match ErrorCode::from_code(partition.error_code) {
@@ -183,22 +188,27 @@ impl Cluster {
     }
 }
 
-fn commit_requests(group: &str, commits: &Commits) -> Vec<OffsetCommitRequest> {
+fn commit_requests(group: &str, commits: &Commits, expected: Option<&Commits>) -> Vec<OffsetCommitRequest> {
     let (mut requests, mut bytes) = (Vec::new(), 0);
     let mut topics: Vec<OffsetCommitRequestTopic> = Vec::new();
-    for ((topic, index), committed) in commits {
+    for (key @ (topic, index), committed) in commits {
         let record_bytes = COMMIT_FRAMING_BYTES + group.len() + topic.len() + committed.metadata.len();
         if bytes > 0 && bytes + record_bytes > COMMIT_BYTES_MAX {
             requests.push(std::mem::take(&mut topics));
             bytes = 0;
         }
         bytes += record_bytes;
+        let mut tags = committed.copied.map(tags_of).unwrap_or_default();
+        if let Some(expected) = expected {
+            let offset = expected.get(key).map_or(Offset::NONE.0, |commit| commit.offset);
+            tags.insert(EXPECTED_OFFSET_TAG, Bytes::copy_from_slice(&offset.to_be_bytes()));
+        }
         let partition = OffsetCommitRequestPartition::default()
             .with_partition_index(*index)
             .with_committed_offset(committed.offset)
             .with_committed_leader_epoch(committed.leader_epoch.unwrap_or(-1))
             .with_committed_metadata(Some(text(&committed.metadata)))
-            .with_unknown_tagged_fields(committed.copied.map(tags_of).unwrap_or_default());
+            .with_unknown_tagged_fields(tags);
         match topics.last_mut() {
             Some(last) if &*last.name.0 == topic.as_str() => last.partitions.push(partition),
             _ => topics.push(
@@ -359,7 +369,7 @@ mod tests {
         let commits: Commits = (0..300)
             .map(|index| ((topic(index), index), committed(index)))
             .collect();
-        let requests = commit_requests("g", &commits);
+        let requests = commit_requests("g", &commits, None);
         assert_eq!(requests.len(), 3);
         let mut sent = Commits::new();
         for topic in requests.iter().flat_map(|request| &request.topics) {

@@ -140,14 +140,15 @@ impl Clamping<'_> {
                 .as_ref()
                 .is_err_and(|error| error.code() == Some(ErrorCode::NonEmptyGroup))
         };
-        let mut stored = client.commit(broker, kind, group, &lowered).await;
+        // Unconditional, because a failover must not wait for a client's open transaction.
+        let mut stored = client.commit(broker, kind, group, &lowered, None).await;
         // Old clients do not wait for an offset that is ahead, so each running group is reported.
         let is_running = listed.has_members() || has_members(&stored);
         if has_members(&stored) {
             lowered.retain(|partition, _| commits[partition].is_ahead());
             stored = match lowered.is_empty() {
                 true => Ok(()),
-                false => client.commit(broker, kind, group, &lowered).await,
+                false => client.commit(broker, kind, group, &lowered, None).await,
             };
         }
         if has_members(&stored) {

@@ -63,11 +63,12 @@ impl PooledClient {
         kind: GroupType,
         group: &str,
         commits: &Commits,
+        expected: Option<&Commits>,
     ) -> Result<(), AskError> {
         self.committing_at.set(Some(coordinator));
         let stored = self
             .cluster
-            .store_commits(coordinator, kind, group, commits)
+            .store_commits(coordinator, kind, group, commits, expected)
             .await;
         self.committing_at.set(None);
         stored

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use client::{AskError, Cluster, Commits, Committed, GroupType, ListedGroup, TopicPartitions};
 use metadata::controller::promotion_ends;
 use mirror::offsets::{IdleGroup, IdleTopic, OffsetCleanup};
-use types::{ErrorCode, LeanCollect};
+use types::{ErrorCode, LeanCollect, Offset};
 
 use super::clients::PooledClient;
 use super::round::Round;
@@ -42,11 +42,22 @@ pub async fn clean_up(
             is_share: group.is_share(),
             is_noted: round.notes.names(&group.id),
             follows: follows(&group.id),
-            topics: idle_topics(round, at_source.get(group.id.as_str()).copied(), kind, commits),
+            topics: idle_topics(
+                round,
+                at_source.get(group.id.as_str()).copied(),
+                kind,
+                commits.clone(),
+            ),
         };
+        // An adoption replaces the commits of clients on purpose, and must not wait for their open transactions.
+        let expected = idle
+            .topics
+            .iter()
+            .all(|topic| !topic.is_adopted)
+            .then_some(&commits);
         match idle.cleanup() {
             OffsetCleanup::Delete(gone) => {
-                Box::pin(delete(round, source, client, kind, &group.id, gone)).await
+                Box::pin(delete(round, source, client, kind, group, gone, expected)).await
             }
             OffsetCleanup::Rewind(ends) if ends.is_empty() => Ok(()),
             OffsetCleanup::Rewind(ends) => {
@@ -54,7 +65,9 @@ pub async fn clean_up(
                     ((topic, index.0), Committed::new(end.0, None, String::new()))
                 });
                 let rewound: Commits = ends.lean_collect();
-                client.commit(group.coordinator, kind, &group.id, &rewound).await
+                client
+                    .commit(group.coordinator, kind, &group.id, &rewound, None)
+                    .await
             }
         }
     };
@@ -129,7 +142,13 @@ async fn release(client: &PooledClient, group: &ListedGroup, mut commits: Commit
         true => Ok(()),
         false => {
             client
-                .commit(group.coordinator, GroupType::Classic, &group.id, &commits)
+                .commit(
+                    group.coordinator,
+                    GroupType::Classic,
+                    &group.id,
+                    &commits,
+                    Some(&commits),
+                )
                 .await
         }
     }
@@ -159,9 +178,11 @@ async fn delete(
     source: &Cluster,
     client: &PooledClient,
     kind: GroupType,
-    group: &str,
+    listed: &ListedGroup,
     mut gone: TopicPartitions,
+    expected: Option<&Commits>,
 ) -> Result<(), AskError> {
+    let group = listed.id.as_str();
     if gone.is_empty() || !round.outcome().is_complete {
         return Ok(());
     }
@@ -182,9 +203,40 @@ async fn delete(
         ?topics,
         "deleting offsets that the source does not have"
     );
-    match kind {
-        GroupType::Share => client.cluster.delete_share_offsets(group, &topics).await,
-        _ => client.cluster.delete_offsets(group, &gone).await,
+    match (kind, expected) {
+        (GroupType::Share, _) => client.cluster.delete_share_offsets(group, &topics).await,
+        (_, None) => client.cluster.delete_offsets(group, &gone).await,
+        (_, Some(expected)) => delete_unchanged(client, listed, &gone, expected).await,
+    }
+}
+
+/// Unlike OffsetDelete, a conditional commit of -1 spares the offsets if a client has committed since the read.
+async fn delete_unchanged(
+    client: &PooledClient,
+    group: &ListedGroup,
+    gone: &TopicPartitions,
+    expected: &Commits,
+) -> Result<(), AskError> {
+    let mut deletions = Commits::new();
+    for (topic, indexes) in gone {
+        let none = Committed::new(Offset::NONE.0, None, String::new());
+        deletions.extend(
+            indexes
+                .iter()
+                .map(|index| ((topic.clone(), *index), none.clone())),
+        );
+    }
+    let deleted = client.commit(
+        group.coordinator,
+        GroupType::Classic,
+        &group.id,
+        &deletions,
+        Some(expected),
+    );
+    match deleted.await {
+        // The group now runs here, so no promotion waits for it.
+        Err(error) if error.code() == Some(ErrorCode::UnstableOffsetCommit) => Ok(()),
+        deleted => deleted,
     }
 }
 

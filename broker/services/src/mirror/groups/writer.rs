@@ -1,7 +1,7 @@
 //! Reads the local offsets of the source's groups, asks the rules, and commits.
 //!
-//! The coordinator rejects the commit if the group has members. Only the comparison protects a consumer without membership, so the local
-//! offsets are read right before they are replaced.
+//! The coordinator rejects the commit if the group has members, or if a client has committed since the read. A share group has only
+//! the first check, so it repeats the records of a member that joins and leaves between the read and the write.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,8 +25,6 @@ use crate::mirror::local;
 
 /// Few enough to keep all clients busy.
 const GROUPS_PER_READ: usize = 32;
-/// Older local offsets are read again. A guess: about ten commits.
-const READ_AGE_MAX: Duration = Duration::from_millis(50);
 /// A coordinator that fails so slowly gets no further request in this round. Otherwise each of its groups would wait for a timeout.
 const SLOW_FAILURE: Duration = Duration::from_secs(1);
 
@@ -92,39 +90,35 @@ impl<'a> Writer<'a> {
         self.finished.take()
     }
 
-    async fn copy_batch(&self, client: &PooledClient, broker: i32, mut groups: &[&SourceGroup]) {
-        while !groups.is_empty() && !self.has_failed(broker) {
-            let ids: Vec<&str> = groups.iter().map(|group| group.id.as_str()).collect();
-            let mut answers = match client.cluster.find_commits(broker, groups[0].kind, &ids).await {
-                Ok(answers) => answers,
-                Err(error) => return self.give_up(client, broker, None, &error).await,
+    async fn copy_batch(&self, client: &PooledClient, broker: i32, groups: &[&SourceGroup]) {
+        if self.has_failed(broker) {
+            return;
+        }
+        let ids: Vec<&str> = groups.iter().map(|group| group.id.as_str()).collect();
+        let mut answers = match client.cluster.find_commits(broker, groups[0].kind, &ids).await {
+            Ok(answers) => answers,
+            Err(error) => return self.give_up(client, broker, None, &error).await,
+        };
+        for group in groups {
+            let began = reactor::now();
+            let copied = match answers.remove(&group.id) {
+                Some(Ok(found)) => self.copy_group(client, broker, group, found).await,
+                Some(Err(error)) => Err(error),
+                None => Err(AskError::Incomplete {
+                    what: "OffsetFetch",
+                    lacks: group.id.clone(),
+                }),
             };
-            let read_at = reactor::now();
-            while let Some((group, rest)) = groups.split_first() {
-                groups = rest;
-                let began = reactor::now();
-                let copied = match answers.remove(&group.id) {
-                    Some(Ok(found)) => self.copy_group(client, broker, group, found).await,
-                    Some(Err(error)) => Err(error),
-                    None => Err(AskError::Incomplete {
-                        what: "OffsetFetch",
-                        lacks: group.id.clone(),
-                    }),
-                };
-                if let Err(error) = copied {
-                    if error.is_lost_connection() || reactor::now().saturating_since(began) >= SLOW_FAILURE {
-                        let named = (!error.is_lost_connection()).then_some(group.id.as_str());
-                        return self.give_up(client, broker, named, &error).await;
-                    }
-                    self.round
-                        .outcome()
-                        .confine(&group.id, group.offsets.keys(), |outcome| {
-                            outcome.fail_here(Some(&group.id), &error)
-                        });
+            if let Err(error) = copied {
+                if error.is_lost_connection() || reactor::now().saturating_since(began) >= SLOW_FAILURE {
+                    let named = (!error.is_lost_connection()).then_some(group.id.as_str());
+                    return self.give_up(client, broker, named, &error).await;
                 }
-                if reactor::now().saturating_since(read_at) > READ_AGE_MAX {
-                    break;
-                }
+                self.round
+                    .outcome()
+                    .confine(&group.id, group.offsets.keys(), |outcome| {
+                        outcome.fail_here(Some(&group.id), &error)
+                    });
             }
         }
     }
@@ -150,6 +144,7 @@ impl<'a> Writer<'a> {
         if self.needs_only_copy(group, &found.commits) {
             self.finished.borrow_mut().insert(group.id.clone());
         }
+        let expected = found.commits.clone();
         let (round, mut writes) = (self.round, self.decide(group, found));
         if writes.is_empty() {
             return Ok(());
@@ -184,7 +179,9 @@ impl<'a> Writer<'a> {
         if commits.is_empty() {
             return Ok(());
         }
-        client.commit(broker, group.kind, &group.id, &commits).await?;
+        client
+            .commit(broker, group.kind, &group.id, &commits, Some(&expected))
+            .await?;
         if let Some(state) = self.states.borrow_mut().get_mut(&group.id) {
             for id in topic_ids {
                 state.confirm(id, Timestamp(reactor::wall_ms()));

@@ -1,6 +1,6 @@
 //! OffsetCommit and TxnOffsetCommit: checks the member, and writes its offsets to the log.
 
-use types::{ErrorCode, Timestamp};
+use types::{ErrorCode, Offset, Timestamp};
 use wire::messages::{
     OffsetCommitPartition, OffsetCommitRequest, OffsetCommitTopic, OffsetCommitTopicResponse, PartitionError,
     TxnOffsetCommitRequest,
@@ -17,7 +17,7 @@ use crate::group::refuse;
 use crate::{RequestContext, Token};
 
 use super::heartbeat::renew_session;
-use super::mirrored::replaces_withheld;
+use super::mirrored::{has_conflict, replaces_withheld};
 
 /// First version that gets GROUP_ID_NOT_FOUND. Older versions get ILLEGAL_GENERATION.
 const GROUP_ID_NOT_FOUND_SINCE: i16 = 9;
@@ -63,7 +63,11 @@ pub(in crate::group) fn commit(
     } else {
         ErrorCode::IllegalGeneration
     };
-    let may_commit = match check(coordinator, &request.group_id, &committer, unknown_group) {
+    let checked = match has_conflict(coordinator, &request) {
+        true => Err(ErrorCode::UnstableOffsetCommit),
+        false => check(coordinator, &request.group_id, &committer, unknown_group),
+    };
+    let may_commit = match checked {
         Ok(may_commit) => may_commit,
         Err(ErrorCode::UnknownMemberId) if replaces_withheld(coordinator, &request) => MayCommit::All,
         Err(code) => {
@@ -87,7 +91,12 @@ pub(in crate::group) fn commit(
         expire_timestamp,
         &may_commit,
     );
-    coordinator.out.counters.offset_commits += records.len() as u64;
+    for record in &records {
+        match record {
+            Record::OffsetCommit { value: None, .. } => coordinator.out.counters.offset_deletions += 1,
+            _ => coordinator.out.counters.offset_commits += 1,
+        }
+    }
     append_or_answer(
         coordinator,
         token,
@@ -229,13 +238,14 @@ fn records_for(
             } else if let Err(code) = may_commit.check(topic_id, partition_index) {
                 code
             } else {
+                let is_deletion = partition.is_conditional() && partition.committed_offset == Offset::NONE;
                 records.push(Record::OffsetCommit {
                     key: OffsetCommitKey {
                         group: group_id.to_owned(),
                         topic: topic.name.clone(),
                         partition: partition_index,
                     },
-                    value: Some(OffsetCommitValue {
+                    value: (!is_deletion).then(|| OffsetCommitValue {
                         offset: partition.committed_offset,
                         leader_epoch: partition.committed_leader_epoch,
                         metadata: partition.committed_metadata.unwrap_or_default(),

@@ -64,6 +64,37 @@ fn a_failed_commit_has_no_effect() {
     assert_eq!(host.fetched(), 43);
 }
 
+/// Breaks in production: a mirror overwrites the commit that a consumer has made since the mirror's read.
+#[test]
+fn a_conditional_commit_replaces_only_the_offset_that_it_expects() {
+    let replace = |host: &mut TestHost, expected: i64, offset: i64| {
+        let mut request = host.commit_request("", -1, offset);
+        request.topics[0].partitions[0].expected_offset = Offset(expected);
+        let commit = host.ask(Request::OffsetCommit(request));
+        host.commit();
+        (host.committed(commit), host.fetched())
+    };
+    let (mut host, conflict) = (TestHost::new(), ErrorCode::UnstableOffsetCommit);
+    host.commits = Commits::Later;
+    assert_eq!(replace(&mut host, 1, 2), (conflict, -1));
+    assert_eq!(host.state(), "Dead");
+    assert_eq!(replace(&mut host, -1, -5), (ErrorCode::None, -5));
+    assert_eq!(replace(&mut host, -1, 2), (ErrorCode::None, 2));
+    assert_eq!(replace(&mut host, -1, 9), (conflict, 2));
+
+    host.commit_offset("", -1, 3);
+    assert_eq!(replace(&mut host, 2, 2), (conflict, 3), "in flight");
+    assert_eq!(replace(&mut host, 2, 2), (conflict, 3), "acknowledged");
+    assert_eq!(replace(&mut host, 2, -1), (conflict, 3));
+    assert_eq!(replace(&mut host, 3, -1), (ErrorCode::None, -1));
+    assert_eq!(host.coordinator.committed_offsets().count(), 0);
+    assert_eq!(replace(&mut host, -1, 4), (ErrorCode::None, 4));
+
+    host.commit_in_transaction(7, -1, 5);
+    host.commit();
+    assert_eq!(replace(&mut host, 4, 4), (conflict, 4), "in a transaction");
+}
+
 #[test]
 fn metadata_is_bounded_per_partition() {
     let mut host = TestHost::with(GroupConfig {

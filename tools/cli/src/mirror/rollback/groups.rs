@@ -218,6 +218,7 @@ async fn store(cluster: &Cluster, group: &LocalGroup, commits: &Commits) -> Resu
                 group.kind,
                 &group.id,
                 commits,
+                None,
             )
             .await
     })
