@@ -106,6 +106,7 @@ class Broker:
     def __init__(self, settings=None, name="broker", target=None):
         self.name = name
         self.target = target or TARGET
+        self.kafka_jars = "tools-4.3.1"
         self.dynamic_quorum = False  # Kafka only: the voters are in the log (KIP-853), not in the properties
         self.settings = {**COMMON_SETTINGS, **(settings or {})}
         self.host = "127.0.0.1"
@@ -162,7 +163,7 @@ class Broker:
         properties = self.home / "server.properties"
         if not properties.exists():
             self.format()
-        command = java("tools-4.3.1", "kafka.Kafka", properties, heap="1g")
+        command = java(self.kafka_jars, "kafka.Kafka", properties, heap="1g")
         return [argument.replace("LogLevel=warn", "LogLevel=info") for argument in command]
 
     def format(self, *arguments):
@@ -190,7 +191,7 @@ class Broker:
         properties.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
         if self.dynamic_quorum:
             arguments = ["--standalone", *arguments]
-        subprocess.run(java("tools-4.3.1", "kafka.tools.StorageTool", "format", "-t", "cmluZ2xvZy10ZXN0LTAwMQ",
+        subprocess.run(java(self.kafka_jars, "kafka.tools.StorageTool", "format", "-t", "cmluZ2xvZy10ZXN0LTAwMQ",
                             "-c", properties, *arguments), check=True, stdout=subprocess.DEVNULL)
 
     def stop(self):
