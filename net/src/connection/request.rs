@@ -19,7 +19,11 @@ use crate::actor::Actor;
 use crate::header::RequestHeader;
 use crate::member_proof::ProofServer;
 use crate::produce::Refusals;
+use crate::registry::CLIENT_SOFTWARE;
 use crate::sasl::Session;
+
+/// A connection keeps this much of the name and of the version of its client's software. Real ones have less than 50 characters.
+const SOFTWARE_CHARS_MAX: usize = 255;
 
 /// A request with its header decoded.
 #[derive(Debug)]
@@ -123,6 +127,21 @@ pub struct ConnectionContext {
 }
 
 impl ConnectionContext {
+    /// Keeps the beginnings of the texts that the client has sent with ApiVersions. They are copied, because a slice would keep the
+    /// whole request in memory.
+    pub fn note_software(&self, name: &str, version: &str) {
+        let kept = |text: &str| StrBytes::from_string(text.chars().take(SOFTWARE_CHARS_MAX).collect());
+        self.client_software.replace(Some((kept(name), kept(version))));
+    }
+
+    /// Whether the client has called itself ringlog. Only such a client gets what Kafka would not send. The name grants no right.
+    pub fn is_ringlog(&self) -> bool {
+        let software = self.client_software.borrow();
+        software
+            .as_ref()
+            .is_some_and(|(name, _)| **name == *CLIENT_SOFTWARE)
+    }
+
     /// The client is a broker of this cluster: it has proved that, or it is this process.
     pub fn admit_as_member(&self) {
         self.principal.replace(Principal::member());
