@@ -169,6 +169,15 @@ impl OffsetCommitPartition {
     }
 }
 
+impl OffsetFetchGroupResponse {
+    /// librdkafka before 2.2 misreads all that follows a tagged field that it does not know.
+    pub fn remove_private_tags(&mut self) {
+        for partition in self.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+            (partition.failover_offset, partition.is_ahead) = (Offset::NONE, false);
+        }
+    }
+}
+
 /// The first version of OffsetFetch with several groups. Older messages have the fields of one group in place of the
 /// list. The two types hide that from their users, which a declaration cannot do.
 const GROUPS_SINCE: i16 = 8;

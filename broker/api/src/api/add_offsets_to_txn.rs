@@ -11,7 +11,6 @@ use shard::coordinators::transactions;
 use types::{AclOperation, ErrorCode, ProducerEpoch, ProducerId, ResourceType};
 
 use super::Api;
-use super::end_txn::for_client;
 use crate::handling::auto_create;
 use crate::request::{Call, Outcome};
 
@@ -40,7 +39,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         Ok(add) => transactions::add_partitions(&shard, &call.context, add).await,
         Err(code) => Err(code),
     };
-    let code = for_client(added.err().unwrap_or(ErrorCode::None), call.version());
+    let code = call.for_client(added.err().unwrap_or(ErrorCode::None));
     call.reply(&AddOffsetsToTxnResponse::default().with_error_code(code.code()))
 }
 

@@ -19,7 +19,6 @@ use shard::coordinators::transactions;
 use types::{AclOperation, ErrorCode, LeanCollect, ProducerEpoch, ProducerId, ResourceType};
 
 use super::Api;
-use super::end_txn::for_client;
 use crate::handling::locate;
 use crate::handling::reply::topic_name;
 use crate::request::{Call, Outcome};
@@ -56,7 +55,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             Ok(()) => add_existing(&shard, &call.context, add).await,
             Err(code) => with_codes(&add.partitions, |_, _| code),
         };
-        let topics = results(codes, call.version());
+        let topics = results(codes, &call);
         return call.reply(&AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(topics));
     }
     if let Err(code) = call.context.require_on_cluster(AclOperation::ClusterAction) {
@@ -69,7 +68,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         transactions.push(
             AddPartitionsToTxnResult::default()
                 .with_transactional_id(id)
-                .with_topic_results(results(codes, call.version())),
+                .with_topic_results(results(codes, &call)),
         );
     }
     call.reply(&AddPartitionsToTxnResponse::default().with_results_by_transaction(transactions))
@@ -161,12 +160,12 @@ fn with_codes(asked: &Partitions, code_of: impl Fn(&str, i32) -> ErrorCode) -> C
     topics.lean_collect()
 }
 
-fn results(codes: Codes, version: i16) -> Vec<AddPartitionsToTxnTopicResult> {
+fn results(codes: Codes, call: &Call) -> Vec<AddPartitionsToTxnTopicResult> {
     let topics = codes.into_iter().map(|(topic, partitions)| {
         let partitions = partitions.into_iter().map(|(partition, code)| {
             AddPartitionsToTxnPartitionResult::default()
                 .with_partition_index(partition)
-                .with_partition_error_code(for_client(code, version).code())
+                .with_partition_error_code(call.for_client(code).code())
         });
         AddPartitionsToTxnTopicResult::default()
             .with_name(topic_name(&topic))

@@ -9,7 +9,7 @@ use metadata::controller::{
     serves_tiering,
 };
 use metadata::image::ClusterImage;
-use net::connection::{Reply, Request};
+use net::connection::{ConnectionContext, Reply, Request};
 use net::message;
 use net::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use net::registry::{CLIENT_SOFTWARE, REGISTRY_READ, REGISTRY_REST, VERSION};
@@ -25,20 +25,37 @@ pub static API: Api = Api::new(18, "ApiVersions", (0, 5), |shard, call| {
     Box::pin(answer(shard, call))
 });
 
+const SOFTWARE_SINCE: i16 = 3;
 const FEATURES_SINCE: i16 = 3;
+/// Java's clients 3.3 to 3.7 reject a response in which a supported feature begins at level 0 (KAFKA-17011).
+const LEVEL_ZERO_SINCE: i16 = 4;
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: ApiVersionsRequest = call.decode()?;
-    call.reply(&respond(&shard, &request, call.version()))
+    call.reply(&respond(
+        &shard,
+        &call.context.connection,
+        &request,
+        call.version(),
+    ))
 }
 
-pub fn respond(shard: &Shard, request: &ApiVersionsRequest, version: i16) -> ApiVersionsResponse {
+/// Also notes the client's software with its connection.
+pub fn respond(
+    shard: &Shard,
+    connection: &ConnectionContext,
+    request: &ApiVersionsRequest,
+    version: i16,
+) -> ApiVersionsResponse {
     let mut response = ApiVersionsResponse::default();
     let code = check(shard, request, version);
     response.error_code = code.code();
     if code.is_ok() {
         let served_here = TABLE.iter().filter(|api| api.is_served_with(&shard.node.config));
         response.api_keys = served_here.map(|api| served(api)).collect();
+        if version >= SOFTWARE_SINCE {
+            connection.note_software(&request.client_software_name, &request.client_software_version);
+        }
         if *request.client_software_name == *CLIENT_SOFTWARE {
             let own = [
                 (REGISTRY_REST, VERSION),
@@ -52,19 +69,20 @@ pub fn respond(shard: &Shard, request: &ApiVersionsRequest, version: i16) -> Api
             response.api_keys.extend(own);
         }
         if version >= FEATURES_SINCE {
-            add_features(&shard.image(), &mut response);
+            add_features(&shard.image(), version, &mut response);
         }
     }
     response
 }
 
-fn add_features(image: &ClusterImage, response: &mut ApiVersionsResponse) {
+fn add_features(image: &ClusterImage, version: i16, response: &mut ApiVersionsResponse) {
     // `group.version` and the like would advertise APIs that this broker lacks, and clients would use them.
     let supported = FEATURE_RANGES.iter().filter(|(name, ..)| {
         SERVED_FEATURES.contains(name)
             || *name == REMOTE_VERSION_FEATURE && serves_tiering(image)
             || *name == MIRROR_VERSION_FEATURE && serves_mirrors(image)
     });
+    let supported = supported.filter(|(_, min, _)| *min > 0 || version >= LEVEL_ZERO_SINCE);
     let supported = supported.map(|(name, min, max)| {
         SupportedFeatureKey::default()
             .with_name(text(*name))
@@ -85,7 +103,7 @@ fn add_features(image: &ClusterImage, response: &mut ApiVersionsResponse) {
 /// As in Kafka: rejects client names that cannot be a metric label. From version 5 on, also rejects clients
 /// that expect another broker (KIP-1242).
 fn check(shard: &Shard, request: &ApiVersionsRequest, version: i16) -> ErrorCode {
-    if version >= 3
+    if version >= SOFTWARE_SINCE
         && !(is_label(&request.client_software_name) && is_label(&request.client_software_version))
     {
         return ErrorCode::InvalidRequest;
@@ -132,7 +150,20 @@ pub fn unsupported(request: &Request) -> Reply {
 
 #[cfg(test)]
 mod tests {
-    use super::is_label;
+    use super::*;
+
+    /// Breaks in production: Java's clients 3.3 to 3.7 cannot connect.
+    #[test]
+    fn version_3_lists_no_feature_from_level_0() {
+        let supported = |version| {
+            let mut response = ApiVersionsResponse::default();
+            add_features(&ClusterImage::empty("cluster"), version, &mut response);
+            let features = response.supported_features.iter();
+            Vec::from_iter(features.map(|feature| (feature.name.to_string(), feature.min_version)))
+        };
+        assert!(matches!(&supported(3)[..], [(name, 1..)] if name == "metadata.version"));
+        assert!(supported(4).contains(&("group.version".to_owned(), 0)));
+    }
 
     /// Breaks in production: a client with an ordinary name cannot connect.
     #[test]

@@ -86,7 +86,8 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     };
     let results = deleted.into_iter().chain(denied).map(|(name, id, result)| {
         let (code, message) = code_and_message(result);
-        let answer = DeletableTopicResult::default().with_error_code(code);
+        let code = call.for_client(ErrorCode::from_code(code));
+        let answer = DeletableTopicResult::default().with_error_code(code.code());
         let answer = if version >= 5 {
             answer.with_error_message(message)
         } else {

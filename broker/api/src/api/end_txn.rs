@@ -53,15 +53,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             .with_producer_id(id.0.into())
             .with_producer_epoch(epoch.0),
         Ok(_) => EndTxnResponse::default(),
-        Err(code) => EndTxnResponse::default().with_error_code(for_client(code, call.version()).code()),
+        Err(code) => EndTxnResponse::default().with_error_code(call.for_client(code).code()),
     };
     call.reply(&response)
-}
-
-/// Clients of AddPartitionsToTxn, AddOffsetsToTxn and EndTxn before version 2 do not know PRODUCER_FENCED.
-pub fn for_client(code: ErrorCode, version: i16) -> ErrorCode {
-    match code {
-        ErrorCode::ProducerFenced if version < 2 => ErrorCode::InvalidProducerEpoch,
-        code => code,
-    }
 }

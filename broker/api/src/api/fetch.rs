@@ -41,6 +41,8 @@ const TOPIC_ID_SINCE: i16 = 13;
 const READ_COMMITTED: i8 = 1;
 /// Versions whose clients can also read from followers (KIP-392).
 const FROM_FOLLOWERS_SINCE: i16 = 11;
+/// Versions whose clients follow the name of the current leader (KIP-951).
+const CURRENT_LEADER_SINCE: i16 = 16;
 /// Pause before a response that lacks its records because memory is short. The client asks again at once.
 const SHORTAGE_PAUSE: Duration = Duration::from_millis(50);
 /// A fetch with more partitions is searched for repeated ones: each repetition would take memory for a list of batches.
@@ -134,8 +136,13 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             }
         }
     }
-    reads.iter_mut().for_each(PartitionRead::hand_out);
-    let mut response = respond(&shard, &plan, reads, read_committed);
+    for read in &mut reads {
+        read.hand_out();
+        if !read.code.is_ok() {
+            read.code = for_consumer(&call, read.code);
+        }
+    }
+    let mut response = respond(&shard, &plan, reads, read_committed, version);
     if response
         .topics
         .iter()
@@ -146,6 +153,15 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     }
     response.throttle_time_ms = call.context.throttle_time_ms();
     Ok(Reply::Frame(response.into_pieces(version, correlation_id)))
+}
+
+/// Kafka's leaders never answer a consumer with OFFSET_NOT_AVAILABLE, and many clients throw at it. They get no records, and -1 for the
+/// offsets that a new leader does not know yet. ringlog's mirrors and commands wait for those offsets, and rely on the error.
+fn for_consumer(call: &Call, code: ErrorCode) -> ErrorCode {
+    match code {
+        ErrorCode::OffsetNotAvailable if !call.context.connection.is_ringlog() => ErrorCode::None,
+        code => call.for_client(code),
+    }
 }
 
 fn empty() -> FetchResponse {
@@ -252,7 +268,13 @@ fn locate_key(
 }
 
 /// Groups the results by topic. An incremental response omits unchanged partitions.
-fn respond(shard: &Shard, plan: &Plan, reads: Vec<PartitionRead>, read_committed: bool) -> FetchResponse {
+fn respond(
+    shard: &Shard,
+    plan: &Plan,
+    reads: Vec<PartitionRead>,
+    read_committed: bool,
+    version: i16,
+) -> FetchResponse {
     let mut sessions = shard.fetch_sessions.borrow_mut();
     let mut response = FetchResponse {
         session_id: plan.session_id,
@@ -277,7 +299,7 @@ fn respond(shard: &Shard, plan: &Plan, reads: Vec<PartitionRead>, read_committed
             had_data.push(key.clone());
         }
         if sent || plan.kind == PlanKind::Full {
-            push(shard, &mut response, key, read, read_committed);
+            push(shard, &mut response, key, read, read_committed, version);
         }
     }
     sessions.rotate(plan.session_id, &had_data);
@@ -290,15 +312,17 @@ fn push(
     key: &FetchKey,
     read: PartitionRead,
     read_committed: bool,
+    version: i16,
 ) {
     let (name, topic_id) = match &key.topic {
         TopicRef::Name(name) => (&**name, Uuid::nil()),
         TopicRef::Id(id) => ("", *id),
     };
-    let wrong_leader = matches!(
-        read.code,
-        ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch
-    );
+    let names_leader = version >= CURRENT_LEADER_SINCE
+        && matches!(
+            read.code,
+            ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch
+        );
     let partition = FetchPartitionResponse {
         high_watermark: read.high_watermark,
         last_stable_offset: read.last_stable_offset,
@@ -306,7 +330,7 @@ fn push(
         diverging_epoch: read
             .diverging
             .map(|(epoch, end_offset)| EpochEndOffset { epoch, end_offset }),
-        current_leader: if wrong_leader { leader_of(shard, key) } else { None },
+        current_leader: if names_leader { leader_of(shard, key) } else { None },
         preferred_read_replica: read.preferred_replica.unwrap_or(-1),
         // As in Kafka: read_committed consumers get a list, even an empty one. Others get null.
         aborted_transactions: (read_committed && read.code.is_ok()).then(|| aborted(&read)),

@@ -27,8 +27,9 @@ pub static API: Api = Api::new(10, "FindCoordinator", (0, 6), |shard, call| {
 
 const KEY_GROUP: i8 = 0;
 const KEY_TRANSACTION: i8 = 1;
-/// `group:topic id:partition`, from version 6. Asked by brokers.
+/// `group:topic id:partition`. Asked by brokers.
 const KEY_SHARE: i8 = 2;
+const SHARE_SINCE: i16 = 6;
 
 /// An error code and its message.
 type Refusal = (ErrorCode, &'static str);
@@ -61,7 +62,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
                 let kind = (ResourceType::TransactionalId, InternalTopic::TRANSACTIONS);
                 coordinator(&shard, &call, kind, &key).await
             }
-            KEY_SHARE => {
+            KEY_SHARE if call.version() >= SHARE_SINCE => {
                 let kind = (ResourceType::Cluster, InternalTopic::SHARE_STATE);
                 coordinator(&shard, &call, kind, &key).await
             }

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use net::messages::{HeartbeatRequest, HeartbeatResponse};
 use shard::Shard;
 use shard::coordinators::groups;
-use types::{AclOperation, ErrorCode, ResourceType};
+use types::{AclOperation, ResourceType};
 
 use super::Api;
 use crate::request::{Call, Outcome};
@@ -17,11 +17,8 @@ pub static API: Api = Api::new(12, "Heartbeat", (0, 4), |shard, call| {
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: HeartbeatRequest = call.decode()?;
-    let response = match groups::ask(&shard, &call.context, request).await {
-        Ok(response) => response,
-        // As in Kafka: a member must not give up its assignment because the coordinator is still loading.
-        Err(ErrorCode::CoordinatorLoadInProgress) => HeartbeatResponse::default(),
-        Err(code) => HeartbeatResponse::refused(code),
-    };
+    let answer = groups::ask(&shard, &call.context, request).await;
+    let mut response = answer.unwrap_or_else(HeartbeatResponse::refused);
+    response.error_code = call.for_client(response.error_code);
     call.reply(&response)
 }

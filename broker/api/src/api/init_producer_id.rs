@@ -17,9 +17,6 @@ pub static API: Api = Api::new(22, "InitProducerId", (0, 5), |shard, call| {
 })
 .needs(&[(AclOperation::Write, ResourceType::TransactionalId)]);
 
-/// Older clients do not know PRODUCER_FENCED.
-const FENCED_SINCE: i16 = 4;
-
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: InitProducerIdRequest = call.decode()?;
     let given = match request.transactional_id.as_ref().map(|id| id.to_string()) {
@@ -45,16 +42,10 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         Ok((id, epoch)) => InitProducerIdResponse::default()
             .with_producer_id(id.0.into())
             .with_producer_epoch(epoch.0),
-        Err(code) => {
-            let code = match code {
-                ErrorCode::ProducerFenced if call.version() < FENCED_SINCE => ErrorCode::InvalidProducerEpoch,
-                code => code,
-            };
-            InitProducerIdResponse::default()
-                .with_error_code(code.code())
-                .with_producer_id(ProducerId::NONE.0.into())
-                .with_producer_epoch(ProducerEpoch::NONE.0)
-        }
+        Err(code) => InitProducerIdResponse::default()
+            .with_error_code(call.for_client(code).code())
+            .with_producer_id(ProducerId::NONE.0.into())
+            .with_producer_epoch(ProducerEpoch::NONE.0),
     };
     call.reply(&response)
 }

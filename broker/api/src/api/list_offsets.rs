@@ -35,7 +35,6 @@ const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
 const READ_COMMITTED: i8 = 1;
 const LEADER_EPOCH_SINCE: i16 = 4;
-const OFFSET_NOT_AVAILABLE_SINCE: i16 = 5;
 
 /// The first version that supports each special timestamp.
 fn since(timestamp: i64) -> i16 {
@@ -100,7 +99,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
                         .with_leader_epoch(epoch)
                 }
                 Err(code) => answer
-                    .with_error_code(code.code())
+                    .with_error_code(call.for_client(code).code())
                     .with_timestamp(-1)
                     .with_offset(-1)
                     .with_leader_epoch(-1),
@@ -172,18 +171,13 @@ async fn find(shard: Rc<Shard>, key: TopicIdPartition, ask: Ask) -> Result<Found
     let is_settled = partition
         .leading(|leader| leader.is_alone() || leader.epoch_start() <= log.high_watermark())
         .unwrap_or(false);
-    let not_yet = if ask.version >= OFFSET_NOT_AVAILABLE_SINCE {
-        ErrorCode::OffsetNotAvailable
-    } else {
-        ErrorCode::LeaderNotAvailable
-    };
     let with_epoch = |offset: Offset| Found {
         timestamp: -1,
         offset: offset.0,
         epoch: log.epoch_of(offset).map_or(-1, |epoch| epoch.0),
     };
     match ask.timestamp {
-        LATEST if !is_settled => return Err(not_yet),
+        LATEST if !is_settled => return Err(ErrorCode::OffsetNotAvailable),
         LATEST => return Ok(position(limit.0)),
         EARLIEST => return Ok(with_epoch(log.start_offset())),
         EARLIEST_LOCAL => return Ok(with_epoch(log.local_start_offset())),
@@ -216,7 +210,7 @@ async fn find(shard: Rc<Shard>, key: TopicIdPartition, ask: Ask) -> Result<Found
         }
     };
     Ok(match found {
-        Some(found) if found.offset >= limit && !is_settled => return Err(not_yet),
+        Some(found) if found.offset >= limit && !is_settled => return Err(ErrorCode::OffsetNotAvailable),
         Some(found) if found.offset < limit => Found {
             timestamp: found.timestamp.0,
             offset: found.offset.0,

@@ -18,7 +18,7 @@ use super::Api;
 use super::describe_cluster::{OPERATIONS_NOT_ASKED, controller};
 use crate::handling::reachable_brokers::ReachableBrokers;
 use crate::handling::reply::{broker_ids, text, topic_name};
-use crate::handling::{auto_create, cut_off};
+use crate::handling::{auto_create, cut_off, older_clients};
 use crate::request::{Call, EncodedList, Outcome};
 
 pub static API: Api = Api::new(3, "Metadata", (0, 13), |shard, call| {
@@ -199,8 +199,6 @@ struct View<'a> {
 const NULL_NAME_SINCE: i16 = 12;
 /// Version 0 omits replicas that are gone, and reports an error instead.
 const ALL_REPLICAS_SINCE: i16 = 1;
-/// Earlier versions report a leader without an endpoint for the client's listener as LEADER_NOT_AVAILABLE.
-const LISTENER_NOT_FOUND_SINCE: i16 = 6;
 
 impl<'a> View<'a> {
     fn new(shard: &Shard, image: &'a ClusterImage, call: &Call) -> View<'a> {
@@ -239,10 +237,7 @@ impl<'a> View<'a> {
         let (leader, code) = match self.reach.leader(partition) {
             Ok(leader) if are_missing => (leader.0, ErrorCode::ReplicaNotAvailable),
             Ok(leader) => (leader.0, ErrorCode::None),
-            Err(ErrorCode::ListenerNotFound) if self.version < LISTENER_NOT_FOUND_SINCE => {
-                (NO_LEADER, ErrorCode::LeaderNotAvailable)
-            }
-            Err(code) => (NO_LEADER, code),
+            Err(code) => (NO_LEADER, older_clients::translate(API.key, self.version, code)),
         };
         MetadataResponsePartition::default()
             .with_error_code(code.code())

@@ -11,7 +11,7 @@ use shard::{Shard, TimeSlice};
 use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
-use crate::handling::locate;
+use crate::handling::{locate, older_clients};
 use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(9, "OffsetFetch", (1, 10), |shard, call| {
@@ -73,6 +73,9 @@ async fn fetch(
         is_visible && (call.version() < TOPIC_ID_SINCE || !topic.topic_id.is_nil())
     });
     response.topics.extend(unknown);
+    if !call.context.connection.is_ringlog() {
+        response.remove_private_tags();
+    }
     response
 }
 
@@ -83,7 +86,8 @@ fn response_to(
     version: i16,
 ) -> OffsetFetchGroupResponse {
     let mut response = answer.unwrap_or_else(|code| OffsetFetchGroupResponse::refused(&group.group_id, code));
-    let code = response.error_code;
+    let code = older_clients::translate(API.key, version, response.error_code);
+    response.error_code = code;
     if version < 2 && !code.is_ok() {
         let topics = group.topics.iter().flatten();
         response.topics = topics.map(|topic| without_offsets(topic, code)).collect();

@@ -22,7 +22,7 @@ use net::produce::{
 };
 use node::access::RequestContext;
 use reactor::Instant;
-use shard::coordinators::confirmation::{Claim, Since};
+use shard::coordinators::confirmation::Claim;
 use shard::partition::ProduceError;
 use shard::{Shard, on_owner, scatter};
 use types::TopicIdPartition;
@@ -31,7 +31,7 @@ use uuid::Uuid;
 
 use super::{Answer, Api};
 use crate::handling::append::{ACKS_ALL, ACKS_NONE, Work, append, append_now, ready_partition};
-use crate::handling::locate;
+use crate::handling::{locate, older_clients};
 use crate::request::{Call, Outcome};
 
 /// Versions 0 to 2 are advertised because librdkafka before 2.11 checks for them (KAFKA-18659). They are
@@ -48,10 +48,7 @@ pub static API: Api = Api {
 };
 
 const TOPIC_ID_SINCE: i16 = 13;
-const TRANSACTIONS_SINCE: Since = Since {
-    abortable: 11,
-    implicit_add: 12,
-};
+const IMPLICIT_ADD_SINCE: i16 = 12;
 
 fn begin(shard: Rc<Shard>, mut call: Call) -> Answer {
     let (header, context) = (&call.request.header, &call.context);
@@ -273,6 +270,7 @@ fn fill(
                     None => partition.error = ErrorCode::UnknownServerError,
                 }
             }
+            partition.error = older_clients::translate(API.key, to.version, partition.error);
             if partition.error == ErrorCode::NotLeaderOrFollower {
                 points_elsewhere = true;
                 partition.current_leader = leader_of(shard, topic.topic_id, &topic.name, index);
@@ -355,5 +353,5 @@ fn claim(context: &RequestContext, transactional_id: Option<&str>) -> Result<Opt
         return Ok(None);
     };
     context.authorize(ResourceType::TransactionalId, id)?;
-    Ok(Some(Claim::new(id, context.api_version, &TRANSACTIONS_SINCE)))
+    Ok(Some(Claim::new(id, context.api_version, IMPLICIT_ADD_SINCE)))
 }

@@ -26,5 +26,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         part.assignment = Bytes::copy_from_slice(&part.assignment);
     }
     let synced = groups::ask(&shard, &call.context, request).await;
-    call.reply(&synced.unwrap_or_else(SyncGroupResponse::refused))
+    let mut response = synced.unwrap_or_else(SyncGroupResponse::refused);
+    response.error_code = call.for_client(response.error_code);
+    call.reply(&response)
 }

@@ -2,9 +2,9 @@
 
 use std::rc::Rc;
 
-use net::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
+use net::messages::{OffsetCommitTopicResponse, TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 use shard::Shard;
-use shard::coordinators::confirmation::{Claim, Since};
+use shard::coordinators::confirmation::Claim;
 use shard::coordinators::groups;
 use types::{AclOperation, ResourceType};
 
@@ -21,15 +21,15 @@ pub static API: Api = Api::new(28, "TxnOffsetCommit", (0, 6), |shard, call| {
     (AclOperation::Read, ResourceType::Topic),
 ]);
 
-const TRANSACTIONS_SINCE: Since = Since {
-    abortable: 4,
-    implicit_add: 5,
-};
+const IMPLICIT_ADD_SINCE: i16 = 5;
 const TOPIC_ID_SINCE: i16 = 6;
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let mut request: TxnOffsetCommitRequest = call.decode()?;
-    let reply = |topics| {
+    let reply = |mut topics: Vec<OffsetCommitTopicResponse>| {
+        for partition in topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+            partition.error_code = call.for_client(partition.error_code);
+        }
         call.reply(&TxnOffsetCommitResponse {
             throttle_time_ms: 0,
             topics,
@@ -42,7 +42,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     if let Err(code) = permitted {
         return reply(CommittedOffsets::refuse_all(&request.topics, code));
     }
-    let claim = Claim::new(&request.transactional_id, call.version(), &TRANSACTIONS_SINCE);
+    let claim = Claim::new(&request.transactional_id, call.version(), IMPLICIT_ADD_SINCE);
     let offsets = CommittedOffsets::locate(&call.context, &shard.image(), request.topics, TOPIC_ID_SINCE);
     if offsets.topics.is_empty() {
         return reply(offsets.answer(Ok(Vec::new())));

@@ -21,6 +21,7 @@ pub mod known_users;
 mod lag;
 pub mod locate;
 pub mod mirror;
+pub mod older_clients;
 pub mod quorum;
 pub mod reachable_brokers;
 pub mod read_partitions;

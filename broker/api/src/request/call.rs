@@ -8,6 +8,9 @@ use net::message;
 use net::messages::Throttled;
 use node::access::RequestContext;
 use shard::ShardGone;
+use types::ErrorCode;
+
+use crate::handling::older_clients;
 
 /// The result of a handler.
 pub type Outcome = Result<Reply, Hangup>;
@@ -42,6 +45,11 @@ pub struct Call {
 impl Call {
     pub fn version(&self) -> i16 {
         self.request.header.api_version
+    }
+
+    /// The code that this request's client gets for `code`: see [`older_clients`].
+    pub fn for_client(&self, code: ErrorCode) -> ErrorCode {
+        older_clients::translate(self.request.header.api_key, self.version(), code)
     }
 
     /// Decodes the body. Sizes in the message are checked before anything is allocated.

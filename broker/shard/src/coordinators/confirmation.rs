@@ -26,29 +26,16 @@ pub struct Claim {
     pub transactional_id: Arc<str>,
     /// With the second protocol the producer adds no partitions: the leader does.
     pub version: TransactionVersion,
-    /// The error that the producer gets if the partition does not belong to the transaction.
-    pub refusal: ErrorCode,
-}
-
-/// The first versions of a request whose clients know more of KIP-890.
-pub struct Since {
-    /// TRANSACTION_ABORTABLE.
-    pub abortable: i16,
-    /// The broker adds the partition to the transaction.
-    pub implicit_add: i16,
 }
 
 impl Claim {
-    pub fn new(transactional_id: &str, api_version: i16, since: &Since) -> Claim {
+    /// `implicit_add_since`: the first version of the request in which the broker adds the partition to the transaction.
+    pub fn new(transactional_id: &str, api_version: i16, implicit_add_since: i16) -> Claim {
         Claim {
             transactional_id: transactional_id.into(),
-            version: match api_version >= since.implicit_add {
+            version: match api_version >= implicit_add_since {
                 true => TransactionVersion::V2,
                 false => TransactionVersion::V1,
-            },
-            refusal: match api_version >= since.abortable {
-                true => ErrorCode::TransactionAbortable,
-                false => ErrorCode::InvalidTxnState,
             },
         }
     }
@@ -99,7 +86,7 @@ pub async fn confirm(
     };
     let confirmed = match answer {
         Ok(missing) if missing.is_empty() => Ok(()),
-        Ok(_) | Err(ErrorCode::TransactionAbortable) => Err(for_producer(claim.refusal, is_added)),
+        Ok(_) => Err(ErrorCode::TransactionAbortable),
         Err(code) => Err(for_producer(code, is_added)),
     };
     confirmed.inspect_err(|_| partition.note_rejected(batch))?;
