@@ -52,6 +52,8 @@ pub struct PartitionRead {
     pub preferred_replica: Option<i32>,
     /// Where the client's log diverges from ours (KIP-595): our epoch and its end offset.
     pub diverging: Option<(i32, i64)>,
+    /// More records are readable than one read can return, because of a limit of the fetch or the end of a segment.
+    pub has_backlog: bool,
     /// See `is_unsettled`.
     pub is_withheld: bool,
     /// `None` if the offset is in the local log.
@@ -101,6 +103,7 @@ impl PartitionRead {
             diverging: None,
             growth_bytes: 0,
             purge: None,
+            has_backlog: false,
             is_withheld: false,
             remote: None,
         }
@@ -132,12 +135,13 @@ impl PartitionRead {
         self.bytes = self.records.iter().map(SendChunk::len).sum::<usize>() as u32; // less than before
     }
 
-    /// Whether the client should get the result now instead of after `max_wait`. As in Kafka, remote records do not wait for `min_bytes`.
+    /// Whether the client should get the result now instead of after `max_wait`. A backlog does not wait for `min_bytes`: whole batches
+    /// rarely fill a limit exactly, and no new record would enlarge the result. As in Kafka, remote records do not wait either.
     pub fn is_urgent(&self) -> bool {
         self.code != ErrorCode::None
             || self.diverging.is_some()
             || self.preferred_replica.is_some()
-            || (self.remote.is_some() && self.bytes > 0)
+            || ((self.has_backlog || self.remote.is_some()) && self.bytes > 0)
     }
 
     /// `None` if another read may have another result, although the partition has not changed.
@@ -263,7 +267,15 @@ pub fn read_here(
             Ok((slice, aborted))
         });
     match slice {
-        Ok((ReadSlice { pieces, bytes, .. }, aborted)) => {
+        Ok((
+            ReadSlice {
+                pieces,
+                bytes,
+                next_offset,
+            },
+            aborted,
+        )) => {
+            read.has_backlog = next_offset < below;
             read.records = pieces;
             read.bytes = bytes;
             read.aborted = aborted;
