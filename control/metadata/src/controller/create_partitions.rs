@@ -6,6 +6,7 @@ use super::create_topics::{all_fenced, check_total, new_manual_partition};
 use super::decider::{Context, Controller, Decision};
 use super::directories::DirectoryChoice;
 use super::error::ApiError;
+use super::internal_topics::InternalTopic;
 use super::leader_ranking::LeaderRanking;
 use super::placement::{self, Placement};
 use super::request::{CreatePartitions, NewPartitions};
@@ -90,6 +91,13 @@ pub(super) fn add_partitions(
         return invalid(format!(
             "The topic {} currently has {existing} partition(s); {} would not be an increase.",
             request.name, request.count
+        ));
+    }
+    if InternalTopic::serves_clients(&topic.name) {
+        return invalid(format!(
+            "The topic {} must keep its {existing} partition(s). Their number decides where each group and each transaction is \
+             stored, so all would lose their state.",
+            topic.name
         ));
     }
     let additional = additional as usize;

@@ -1,9 +1,9 @@
 //! Chooses the brokers of new partitions' replicas.
 //!
-//! Follows Kafka's striped placer: spread the replicas of a partition over racks first, prefer unfenced
-//! brokers within a rack, and never put a fenced broker first, because the first replica leads. Kafka rotates
-//! leaders over racks; ringlog rotates them over brokers, since a rack of one broker would otherwise lead as
-//! much as a rack of ten.
+//! Follows Kafka's striped placer: spread the replicas of a partition over racks first, prefer active brokers within a rack, and
+//! never put an inactive broker first, because the first replica leads. A broker that is stopping or stopped counts like a crashed one, so
+//! that a rolling restart prevents no topic. Kafka rotates leaders over racks; ringlog rotates them over brokers, since a rack of one broker
+//! would otherwise lead as much as a rack of ten.
 //!
 //! The brokers form a list that alternates between racks, and lead partitions in turn. A broker assigns partitions to its
 //! shards in turn, too. So after lcm(brokers, shards) partitions, the same pairs of broker and shard would repeat, and the
@@ -79,10 +79,8 @@ impl Placement {
         // Without its internal topics, a cluster has no groups and no transactions.
         let is_internal = InternalTopic::is_one(topic) || topic == InternalTopic::SCHEMAS;
         let brokers = image.brokers().values().map(|broker| &**broker);
-        // A broker that is shutting down gets no new replicas.
-        let (usable, omitted): (Vec<&BrokerImage>, Vec<&BrokerImage>) = brokers
-            .filter(|broker| !broker.in_controlled_shutdown)
-            .partition(|broker| is_internal || !is_cordoned(image, broker));
+        let (usable, omitted): (Vec<&BrokerImage>, Vec<&BrokerImage>) =
+            brokers.partition(|broker| is_internal || !is_cordoned(image, broker));
         let mut racks: BTreeMap<&Option<String>, usize> = BTreeMap::new();
         for broker in &usable {
             let next = racks.len();
@@ -93,12 +91,12 @@ impl Placement {
             rack: racks.get(&broker.rack).copied().unwrap_or(0),
             rank: ranking.rank(image, broker.id),
             cordon: Cordon::of(image, broker),
-            is_active: !broker.fenced,
+            is_active: broker.is_active(),
             follower_count: 0,
         };
-        let active = alternate_racks(usable.iter().copied().filter(|broker| !broker.fenced));
-        let fenced = alternate_racks(usable.iter().copied().filter(|broker| broker.fenced));
-        let seats: Vec<Seat> = active.into_iter().chain(fenced).map(seat).collect();
+        let active = alternate_racks(usable.iter().copied().filter(|broker| broker.is_active()));
+        let inactive = alternate_racks(usable.iter().copied().filter(|broker| !broker.is_active()));
+        let seats: Vec<Seat> = active.into_iter().chain(inactive).map(seat).collect();
         let active = seats.iter().filter(|seat| seat.is_active);
         let merits = active.map(|seat| (seat.cordon, seat.rank));
         let best = merits.clone().min();

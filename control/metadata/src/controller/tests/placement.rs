@@ -157,8 +157,9 @@ fn fenced_brokers_never_lead_but_represent_their_rack() {
     }
 }
 
+/// Breaks in production: during a rolling restart of three brokers, no topic and no first group can be created.
 #[test]
-fn broker_in_controlled_shutdown_gets_no_new_replicas() {
+fn stopping_broker_gets_only_replicas_that_no_other_can_take() {
     let mut cluster = Cluster::new(3, "");
     cluster
         .create_one(by_hand("t", &[(0, &[3, 1])]))
@@ -171,11 +172,51 @@ fn broker_in_controlled_shutdown_gets_no_new_replicas() {
     for replicas in place(&mut cluster, "u", 20, 2) {
         assert!(!replicas.contains(&3));
     }
-    let refused = cluster.create_one(new_topic("v", 1, 3));
-    assert_eq!(
-        refused.map_err(|error| error.code).map(|_| ()),
-        Err(ErrorCode::InvalidReplicationFactor)
-    );
+    let check = |cluster: &mut Cluster, topic: &str| {
+        for (index, replicas) in place(cluster, topic, 6, 3).iter().enumerate() {
+            assert_eq!(replicas[2], 3);
+            assert_eq!(cluster.partition(topic, index as i32).isr.len(), 2);
+        }
+    };
+    check(&mut cluster, "stopping");
+    for _ in 0..3 {
+        for id in 1..=3 {
+            let request = BrokerHeartbeat {
+                want_shutdown: id == 3,
+                ..cluster.beat(id)
+            };
+            cluster.heartbeat(request).expect("known");
+        }
+    }
+    assert!(cluster.image.broker(BrokerId(3)).unwrap().fenced);
+    check(&mut cluster, "stopped");
+    assert_eq!(first_transaction(&mut cluster), Some((3, "2".to_owned())));
+}
+
+/// Breaks in production: a script adds partitions to every topic, and all groups lose their offsets.
+#[test]
+fn topics_of_coordinators_keep_their_partition_count() {
+    let mut cluster = Cluster::new(1, "");
+    for (name, code) in [
+        (InternalTopic::OFFSETS, Err(ErrorCode::InvalidPartitions)),
+        (InternalTopic::TRANSACTIONS, Err(ErrorCode::InvalidPartitions)),
+        (InternalTopic::SHARE_STATE, Err(ErrorCode::InvalidPartitions)),
+        (InternalTopic::AUDIT, Ok(())),
+    ] {
+        let names = vec![name.to_owned()];
+        let create = Request::AutoCreateTopics(AutoCreateTopics { names });
+        cluster.call(create).expect("created");
+        let grown = cluster.grow(vec![NewPartitions {
+            name: name.to_owned(),
+            count: 64,
+            assignments: None,
+        }]);
+        assert_eq!(
+            grown[0].result.clone().map_err(|error| error.code),
+            code,
+            "{name}"
+        );
+    }
 }
 
 #[test]
