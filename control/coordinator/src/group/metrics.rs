@@ -98,12 +98,10 @@ impl GroupCoordinator {
             .is_some_and(|group| group.state.kind == GroupKind::Share)
     }
 
-    /// Every committed offset as (group, topic, partition, offset), to compute the lag.
+    /// Every committed position as (group, topic, partition, offset), to compute the lag.
     pub fn committed_offsets(&self) -> impl Iterator<Item = (&str, &str, i32, Offset)> {
-        self.offsets
-            .committed()
-            .iter()
-            .map(|(group, topic, p, c)| (group, topic, p, c.value.offset))
+        let commits = self.offsets.committed().iter();
+        commits.filter_map(|(group, topic, p, c)| Some((group, topic, p, c.position()?)))
     }
 
     /// The topics of which a group reads all partitions, also those without a commit, as (group, topic). Consumers that choose
@@ -134,15 +132,14 @@ impl GroupCoordinator {
         topics
     }
 
-    /// The partitions of a topic for which a group has committed, in ascending order.
+    /// The partitions of a topic for which a group has committed a position, in ascending order.
     pub fn committed_partitions(&self, group: &str, topic: &str) -> impl Iterator<Item = i32> {
         let partitions = self.offsets.committed().of_topic(group, topic);
-        partitions
-            .into_iter()
-            .flat_map(|partitions| partitions.keys().copied())
+        let commits = partitions.into_iter().flatten();
+        commits.filter_map(|(partition, commit)| commit.position().map(|_| *partition))
     }
 
-    /// Like [`Self::committed_offsets`], with the metadata of each commit, for a backup.
+    /// Every commit as (group, topic, partition, offset, metadata), for a backup.
     pub fn commits(&self) -> impl Iterator<Item = (&str, &str, i32, Offset, &str)> {
         let commits = self.offsets.committed().iter();
         commits.map(|(group, topic, p, c)| (group, topic, p, c.value.offset, c.value.metadata.as_str()))

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use types::ProducerId;
+use types::{Offset, ProducerId};
 
 use super::per_partition::PerPartition;
 use super::record::{OffsetCommitKey, OffsetCommitValue};
@@ -16,6 +16,13 @@ pub(super) struct Committed {
     /// Position of the record among all replayed records. A transactional offset becomes visible with its
     /// marker, but keeps the position of its record: a plain commit between the two is newer.
     order: u64,
+}
+
+impl Committed {
+    /// The offset at which the group continues. A negative one means none: KafkaJS commits -1 or -2 to reset a group.
+    pub(super) fn position(&self) -> Option<Offset> {
+        Some(self.value.offset).filter(|offset| offset.0 >= 0)
+    }
 }
 
 /// Invariant: `producers_by_group` has a producer for a group exactly if the open transaction of that

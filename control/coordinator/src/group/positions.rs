@@ -29,7 +29,7 @@ impl GroupCoordinator {
             positions.extend(indexes.map(|index| ((&*topic.name, index), None)));
         }
         for (topic, partition, commit) in committed.of_group(id) {
-            positions.insert((topic, partition), Some(commit.value.offset));
+            positions.extend(commit.position().map(|offset| ((topic, partition), Some(offset))));
         }
         positions
     }

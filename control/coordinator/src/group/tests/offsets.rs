@@ -36,6 +36,23 @@ fn a_standalone_consumer_commits_and_finds_its_offset() {
     );
 }
 
+/// Breaks in production: after a reset by KafkaJS, an alert reports more lag than the topic has records.
+#[test]
+fn a_negative_commit_is_no_position() {
+    let mut host = TestHost::new();
+    for (offset, count) in [(0, 1), (-1, 0), (7, 1), (-2, 0)] {
+        let commit = host.commit_offset("", -1, offset);
+        assert_eq!(
+            (host.committed(commit), host.fetched()),
+            (ErrorCode::None, offset)
+        );
+        let coordinator = &host.coordinator;
+        assert_eq!(coordinator.committed_offsets().count(), count);
+        assert_eq!(coordinator.committed_partitions("g", "orders").count(), count);
+        assert_eq!(coordinator.positions("g").len(), count);
+    }
+}
+
 #[test]
 fn a_failed_commit_has_no_effect() {
     let mut host = TestHost::new();
