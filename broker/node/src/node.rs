@@ -15,6 +15,7 @@ use crate::cluster::connector::Connector;
 use crate::cluster::follower_contacts::FollowerContacts;
 use crate::listeners::Listeners;
 use crate::log_dirs::LogDirs;
+use crate::logging::LineLimit;
 use crate::machine::backends::ShardBackends;
 use crate::machine::memory::CacheLimit;
 use crate::machine::memory_plan::MemoryPlan;
@@ -41,6 +42,8 @@ pub struct Node {
     /// Limits on client connections.
     pub admissions: Arc<Admissions>,
     pub rejection_log: RejectionLog,
+    /// Limits the lines about topics that could not be created on their first use.
+    pub failed_creations: LineLimit,
     pub certificates: Arc<Certificates>,
     /// `None`: every client may do everything.
     pub authorizer: Option<Arc<Authorizer>>,

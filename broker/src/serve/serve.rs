@@ -313,6 +313,7 @@ async fn run_under<G>(
         admissions: admission::admissions(&config),
         follower_contacts: FollowerContacts::default(),
         rejection_log: RejectionLog::default(),
+        failed_creations: Default::default(),
         certificates,
         authorizer: authorizer(&config),
         connector,

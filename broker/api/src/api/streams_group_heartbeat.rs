@@ -97,7 +97,10 @@ async fn create(shard: &Rc<Shard>, call: &Call, missing: Vec<StreamsTopic>) -> R
     match call.control(shard, create).await {
         Ok(results) => {
             let created = Response::CreateTopics(results).all_created();
-            created.map_err(|(name, error)| format!("Topic {name} cannot be created: {error}"))
+            created.map_err(|(name, error)| {
+                shard.log_failed_creation(&name, &error);
+                format!("Topic {name} cannot be created: {error}")
+            })
         }
         Err(error) => Err(format!("The controller cannot create them: {error}")),
     }

@@ -38,11 +38,13 @@ pub async fn create(shard: &Rc<Shard>, call: &Call, names: Vec<String>) -> Vec<(
                 .into_iter()
                 .filter_map(|result| Some((result.name, result.result.err()?)));
             denied.extend(refused.map(|(name, error)| {
-                tracing::debug!(topic = name, reason = error.message, "not created on demand");
+                shard.log_failed_creation(&name, &error);
                 (name, control_error::metadata_code(&error))
             }));
         }
-        Err(error) => tracing::debug!(?wanted, ?error, "not created on demand"),
+        Err(error) => wanted
+            .iter()
+            .for_each(|name| shard.log_failed_creation(name, &error)),
     }
     denied
 }

@@ -6,6 +6,7 @@
 mod console;
 mod escaping;
 mod levels;
+mod limited;
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io;
@@ -21,6 +22,7 @@ pub use console::{Console, Stream};
 use escaping::Escaping;
 use levels::Levels;
 pub use levels::{NoLog, ROOT, set_level};
+pub use limited::LineLimit;
 
 /// How long a panic waits until its message is written, because the process may end with it. Short, because
 /// after the panic of a task, its shard must go on.

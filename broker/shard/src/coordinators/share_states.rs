@@ -49,11 +49,9 @@ pub async fn create_topic(shard: &Rc<Shard>) {
     if shard.image().topic_by_name(InternalTopic::SHARE_STATE).is_none() {
         let names = vec![InternalTopic::SHARE_STATE.to_owned()];
         let create = ControllerRequest::AutoCreateTopics(AutoCreateTopics { names });
-        if let Err(error) = shard.call_controller(create).await {
-            tracing::debug!(
-                reason = error.message,
-                "the topic for share groups is not created yet"
-            );
+        let answer = shard.call_controller(create).await;
+        if let Err(error) = answer.and_then(|answer| answer.all_created().map_err(|(_, error)| error)) {
+            shard.log_failed_creation(InternalTopic::SHARE_STATE, &error);
         }
     }
 }

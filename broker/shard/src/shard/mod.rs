@@ -4,6 +4,7 @@ mod clients;
 mod cluster_view;
 mod directory_reports;
 mod empty_replica;
+mod failed_creation;
 mod failed_logs;
 mod files;
 mod flag;

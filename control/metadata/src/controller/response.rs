@@ -52,12 +52,12 @@ pub enum Response {
 }
 
 impl Response {
-    /// Whether all topics of a CreateTopics exist now. Another request may have created some of them at the same time.
+    /// Whether all topics that were asked for exist now. Another request may have created some of them at the same time.
     ///
     /// # Errors
     /// The first topic that could not be created.
     pub fn all_created(self) -> Result<(), (String, ApiError)> {
-        let Response::CreateTopics(results) = self else {
+        let (Response::CreateTopics(results) | Response::AutoCreateTopics(results)) = self else {
             let error = ApiError::new(
                 ErrorCode::UnknownServerError,
                 "unexpected answer of the controller",
