@@ -75,7 +75,13 @@ impl OpenListeners {
             failures: BTreeMap::new(),
             lacks_security: false,
         };
-        for address in &config.listeners.bound {
+        // A listener on 0.0.0.0 would also take the port of one with an IPv6 address (KIP-797).
+        let (wildcards, others): (Vec<_>, Vec<_>) = config
+            .listeners
+            .bound
+            .iter()
+            .partition(|one| one.endpoint.is_wildcard());
+        for address in others.into_iter().chain(wildcards) {
             listeners.open_one(&config.listeners, address, None).await?;
         }
         Ok(listeners)

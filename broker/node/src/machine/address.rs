@@ -27,7 +27,7 @@ pub async fn listen_admin(config: &BrokerConfig) -> Result<Option<Listener>, Lis
 pub const PREDECESSOR_TIMEOUT: Duration = Duration::from_secs(3);
 const BIND_AGAIN_AFTER: Duration = Duration::from_millis(20);
 
-/// Binds the first address of the host. An empty host means all addresses of this machine.
+/// Binds the first address of the host. An empty host means all addresses of this machine. As in Kafka, so does `0.0.0.0`.
 pub async fn bind(endpoint: &Endpoint) -> Result<Listener, ListenError> {
     let failed = |source| ListenError {
         address: endpoint.to_string(),
@@ -45,6 +45,7 @@ pub async fn bind(endpoint: &Endpoint) -> Result<Listener, ListenError> {
     let give_up = reactor::now() + PREDECESSOR_TIMEOUT;
     loop {
         let bound = match address {
+            Some(address) if address.ip() == Ipv4Addr::UNSPECIFIED => bind_ipv4_and_more(endpoint.port),
             Some(address) => Listener::bind(address),
             None => bind_everywhere(endpoint.port),
         };
@@ -65,6 +66,20 @@ fn bind_everywhere(port: u16) -> io::Result<Listener> {
         }
         bound => bound,
     }
+}
+
+/// Includes IPv6, unless another socket has this port there.
+fn bind_ipv4_and_more(port: u16) -> io::Result<Listener> {
+    let ipv4 = || Listener::bind((Ipv4Addr::UNSPECIFIED, port).into());
+    bind_everywhere(port).or_else(|_| {
+        // A predecessor may have closed its socket only now. It must not leave this broker without IPv6.
+        drop(ipv4()?);
+        bind_everywhere(port).or_else(|_| {
+            ipv4().inspect(|_| {
+                tracing::warn!(port, "the port is in use for IPv6, so 0.0.0.0 accepts only IPv4")
+            })
+        })
+    })
 }
 
 /// Replaces empty advertised hosts by the name of this machine that others know.
