@@ -31,13 +31,22 @@ impl BrokerConfig {
         host.unwrap_or_else(|| "localhost".to_owned())
     }
 
-    /// The host of the first listener. If that is for this machine only, that of the listener between brokers.
+    /// The host of the listener between brokers, or of the first listener if only that is not on loopback.
+    ///
+    /// The first listener comes first if the control listener's certificate must name the host. Releases up to 0.5.0 took that host, so
+    /// their certificates may name no other.
     fn host_for_brokers(&self, listeners: &[Listener]) -> Option<String> {
-        let first = listeners.first()?;
-        let between = self.between_brokers(listeners);
-        let instead =
-            between.filter(|between| first.endpoint.is_loopback() && !between.endpoint.is_loopback());
-        Some(instead.unwrap_or(first).endpoint.host.clone())
+        let mut candidates = [self.between_brokers(listeners), listeners.first()];
+        if self
+            .control_tls
+            .as_ref()
+            .is_some_and(|control| control.tls.checks_host_names)
+        {
+            candidates.reverse();
+        }
+        let candidates = candidates.into_iter().flatten();
+        let best = candidates.min_by_key(|listener| listener.endpoint.is_loopback());
+        best.map(|listener| listener.endpoint.host.clone())
     }
 
     /// The only hosts beside loopback from which the control listener takes changes. `None`: the address does not count.
@@ -89,14 +98,7 @@ impl BrokerConfig {
                  brokers can try to guess it: use the output of `openssl rand -hex 32`"
             ));
         }
-        let is_store_remote = match &self.store {
-            StoreUrl::Embedded => false,
-            StoreUrl::Etcd(members) | StoreUrl::ZooKeeper(members) => {
-                members.iter().any(|member| !member.is_loopback())
-            }
-            StoreUrl::Quorum(voters) => voters.iter().any(|(_, voter)| !voter.is_loopback()),
-        };
-        if endpoint.is_loopback() && is_store_remote {
+        if endpoint.is_loopback() && self.store.is_remote() {
             said.push(format!(
                 "the control listener is on {}, which brokers on other machines cannot reach. Set ringlog.control.listener",
                 endpoint.host
@@ -153,6 +155,15 @@ mod tests {
             ("0.0.0.0", "b", "")
         );
         assert!(start(&etcd).1.contains("Set ringlog.control.listener"));
+        let public = "ringlog.store=etcd://store:1\nlisteners=OUT://203.0.113.5:1,PLAINTEXT://10.0.0.5:2\n\
+                      listener.security.protocol.map=OUT:PLAINTEXT,PLAINTEXT:PLAINTEXT\n";
+        assert_eq!(start(public).0.control_endpoint().host, "10.0.0.5");
+        let tls = "listener.security.protocol.map=OUT:PLAINTEXT,PLAINTEXT:PLAINTEXT,CONTROLLER:SSL\n\
+                   ssl.keystore.type=PEM\nssl.keystore.location=k";
+        assert_eq!(
+            start(&format!("{public}{tls}")).0.control_endpoint().host,
+            "203.0.113.5"
+        );
         let (voter, _) = start("ringlog.store=quorum://1@v:9\nringlog.control.listener=0.0.0.0:9");
         assert_eq!(voter.advertised_control_host(), "v");
     }

@@ -1,17 +1,33 @@
 //! The listener through which brokers replicate.
 
+mod default;
+
 use super::listener::Listener;
 use super::read::Reader;
 use super::rules;
 use super::security::{self, SecurityProtocol};
 use super::store_url::StoreUrl;
+use default::Choice;
 
 const NAME: &str = "inter.broker.listener.name";
 const PROTOCOL: &str = "security.inter.broker.protocol";
 
 /// The listener that the settings ask for. If it cannot be used, that of earlier releases: their files must still start.
 pub(super) fn name(broker: &Reader<'_>) -> Option<String> {
-    asked(broker).ok().flatten().or_else(|| earlier_name(broker))
+    match asked(broker) {
+        Ok(Some(name)) => Some(name),
+        Ok(None) if default::choose(broker) == Choice::Plaintext => Some(default::KAFKAS.to_owned()),
+        Ok(None) | Err(_) => earlier_name(broker),
+    }
+}
+
+/// A warning for a file with which Kafka would replicate through another listener, if that may be what the operator wants.
+pub(super) fn doubt(broker: &Reader<'_>) -> Option<String> {
+    let is_in_doubt = asked(broker) == Ok(None) && default::choose(broker) == Choice::FirstInDoubt;
+    let first = earlier_name(broker).filter(|_| is_in_doubt)?;
+    Some(format!(
+        "brokers replicate through {first}, the first listener, and Kafka would use PLAINTEXT. Set {NAME} to choose one"
+    ))
 }
 
 /// The listener that brokers of earlier releases use with the same settings.
@@ -66,12 +82,10 @@ fn asked(broker: &Reader<'_>) -> Result<Option<String>, String> {
         let listener = advertised.iter().find(|listener| listener.name == name);
         listener.map(|listener| listener.endpoint.is_loopback())
     };
-    let lacks_secret = matches!(StoreUrl::of(broker), StoreUrl::Quorum(_))
-        && broker.password("ringlog.cluster.secret").is_none();
     let why = match is_local(name) {
         None => "is not in advertised.listeners",
         Some(true) if is_local(&earlier) == Some(false) => "is on loopback",
-        _ if lacks_secret && protocol_of(broker, name).is_some_and(SecurityProtocol::has_sasl) => {
+        _ if lacks_secret(broker, name) => {
             "has SASL, for which the brokers of a quorum need ringlog.cluster.secret"
         }
         _ => return Ok(Some(name.clone())),
@@ -79,7 +93,14 @@ fn asked(broker: &Reader<'_>) -> Result<Option<String>, String> {
     Err(format!("{setting}: the listener {name} {why}"))
 }
 
-/// Kafka's default does not count: without the property, brokers use the first listener.
+/// Whether the listener has SASL, which brokers pass only with a secret that this one lacks.
+fn lacks_secret(broker: &Reader<'_>, listener: &str) -> bool {
+    matches!(StoreUrl::of(broker), StoreUrl::Quorum(_))
+        && broker.password("ringlog.cluster.secret").is_none()
+        && protocol_of(broker, listener).is_some_and(SecurityProtocol::has_sasl)
+}
+
+/// The property's default does not count: [`default`] decides without it.
 fn asked_protocol(broker: &Reader<'_>) -> Option<SecurityProtocol> {
     SecurityProtocol::parse(&broker.text_if_set(PROTOCOL)?)
 }

@@ -118,7 +118,7 @@ pub enum Warning {
     Unsigned {
         listener: String,
     },
-    /// Connections between brokers are less protected than they should be. The text says why.
+    /// Connections between brokers may fail, or are less protected than they should be. The text says why.
     BetweenBrokers(String),
     /// The settings ask for a protection between brokers that they cannot have. The text says why.
     Unmet(String),

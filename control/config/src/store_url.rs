@@ -37,6 +37,17 @@ pub enum StoreUrlError {
 }
 
 impl StoreUrl {
+    /// Whether the store has a member that is not named by a loopback address.
+    pub(super) fn is_remote(&self) -> bool {
+        match self {
+            StoreUrl::Embedded => false,
+            StoreUrl::Etcd(members) | StoreUrl::ZooKeeper(members) => {
+                members.iter().any(|member| !member.is_loopback())
+            }
+            StoreUrl::Quorum(voters) => voters.iter().any(|(_, voter)| !voter.is_loopback()),
+        }
+    }
+
     /// The store of a broker. Invalid ones were already rejected.
     pub(super) fn of(broker: &Reader<'_>) -> StoreUrl {
         let configured = broker.text("ringlog.store");

@@ -39,8 +39,9 @@ pub(super) const SECTION: Section = Section {
             .default("PLAINTEXT")
             .one_of(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"])
             .doc(
-                "Without inter.broker.listener.name, brokers replicate through the listener with this protocol; if it is \
-                 not set, through the first of listeners. With SASL, they prove the cluster's secret instead of logging in.",
+                "Without inter.broker.listener.name, brokers replicate through the listener with this protocol. If it is \
+                 not set, they use PLAINTEXT unless the first of listeners suits them better. With SASL, they prove the cluster's \
+                 secret instead of logging in.",
             ),
         list("early.start.listeners")
             .high()

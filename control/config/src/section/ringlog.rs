@@ -119,8 +119,9 @@ pub(super) const SECTION: Section = Section {
             .endpoint_or_none()
             .doc(
                 "HOST:PORT for connections between the brokers' control threads; none: this node's address \
-                 among the voters in ringlog.store, otherwise any port on the first listener's interface. If that is \
-                 loopback, on the interface of the listener between brokers.",
+                 among the voters in ringlog.store, otherwise any port on the interface of the listener between \
+                 brokers. The first listener's interface is used if only that is not loopback, or if the control listener's \
+                 certificate must name the host.",
             ),
         string("ringlog.control.tls")
             .default("none")
