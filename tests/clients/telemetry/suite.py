@@ -39,9 +39,10 @@ def run(t):
         return float(found[1]) if found else 0
 
     with t.case("Kafka's tool creates and describes a subscription"):
-        tool("--alter", "--name", "all", "--metrics", "org.apache.kafka.producer.", "--interval", "200", "--match", "client_id=wanted-.*")
+        match = "client_id=wanted-.*,client_software_name=apache-kafka-java|confluent-kafka-python"
+        tool("--alter", "--name", "all", "--metrics", "org.apache.kafka.producer.", "--interval", "200", "--match", match)
         described = tool("--describe")
-        assert all(line in described for line in ["for all", "interval.ms=200", "match=client_id=wanted-.*"]), described
+        assert all(line in described for line in ["for all", "interval.ms=200", f"match={match}"]), described
 
     with t.case("invalid subscriptions are rejected"):
         asked = [("", "metrics", "*"), ("bad", "interval.ms", "99"), ("bad", "unknown", "1"), ("bad", "match", "user=a")]
