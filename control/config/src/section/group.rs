@@ -113,6 +113,7 @@ pub(super) const SECTION: Section = Section {
             .synonyms(&[same("group.streams.num.standby.replicas")])
             .doc("Standby copies of each task."),
         string("streams.assignor.name")
+            .default("sticky")
             .one_of(&["sticky"])
             .no_effect(reason::ONE_ASSIGNOR)
             .doc("Assignor of the group."),
@@ -141,5 +142,20 @@ pub(super) const SECTION: Section = Section {
             .internal()
             .synonyms(&[same("group.streams.acceptable.recovery.lag")])
             .doc("Missing records with which members consider a copy of the state as complete."),
+        boolean("consumer.assignor.offload.enable")
+            .default("true")
+            .synonyms(&[same("group.consumer.assignor.offload.enable")])
+            .no_effect(reason::ASSIGNED_ON_SHARD)
+            .doc("Compute the group's assignments on a background thread."),
+        boolean("share.assignor.offload.enable")
+            .default("true")
+            .synonyms(&[same("group.share.assignor.offload.enable")])
+            .no_effect(reason::ASSIGNED_ON_SHARD)
+            .doc("Compute the group's assignments on a background thread."),
+        boolean("streams.assignor.offload.enable")
+            .default("true")
+            .synonyms(&[same("group.streams.assignor.offload.enable")])
+            .no_effect(reason::ASSIGNED_ON_SHARD)
+            .doc("Compute the group's assignments on a background thread."),
     ],
 };

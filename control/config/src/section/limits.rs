@@ -29,5 +29,12 @@ pub(super) const SECTION: Section = Section {
             .default("1")
             .no_effect(reason::PURGATORY)
             .doc("Finished delete-records requests that may stay in the purgatory before it is purged."),
+        int("max.decompressed.message.bytes")
+            .default("2147483639")
+            .at_least(0)
+            .bytes()
+            .cluster_wide()
+            .no_effect(reason::DECOMPRESSED)
+            .doc("Largest record after decompression. New in Kafka 4.4."),
     ],
 };

@@ -50,5 +50,6 @@ pub(crate) const JVM: &str = "there is no JVM";
 pub(crate) const PROMETHEUS: &str = "metrics are Prometheus metrics";
 pub(crate) const DECOMPRESSED: &str = "ringlog.max.decompressed.batch.bytes limits whole batches instead";
 pub(crate) const WARMUP_TASKS: &str = "like Kafka 4.4, the broker assigns no warm-up tasks";
+pub(crate) const ASSIGNED_ON_SHARD: &str = "the shard of a group computes its assignments";
 pub(crate) const ONE_ASSIGNOR: &str = "sticky is the only assignor";
 pub(crate) const SHARE_TUNING: &str = "share groups need no threads, buffers or snapshots to be tuned";

@@ -1,7 +1,7 @@
 //! Threads.
 
 use super::reason;
-use crate::property::{Owner, Section, int};
+use crate::property::{Owner, Section, boolean, int};
 
 pub(super) const SECTION: Section = Section {
     title: "Threads",
@@ -40,5 +40,20 @@ pub(super) const SECTION: Section = Section {
             .high()
             .no_effect(reason::MOVES)
             .doc("Threads that move replicas between data directories."),
+        boolean("group.consumer.assignor.offload.enable")
+            .default("true")
+            .cluster_wide()
+            .no_effect(reason::ASSIGNED_ON_SHARD)
+            .doc("Compute the assignments of consumer groups on a background thread."),
+        boolean("group.share.assignor.offload.enable")
+            .default("true")
+            .cluster_wide()
+            .no_effect(reason::ASSIGNED_ON_SHARD)
+            .doc("Compute the assignments of share groups on a background thread."),
+        boolean("group.streams.assignor.offload.enable")
+            .default("true")
+            .cluster_wide()
+            .no_effect(reason::ASSIGNED_ON_SHARD)
+            .doc("Compute the assignments of streams groups on a background thread."),
     ],
 };

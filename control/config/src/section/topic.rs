@@ -212,6 +212,7 @@ pub(super) const SECTION: Section = Section {
             .default("2147483639")
             .at_least(0)
             .bytes()
+            .synonyms(&[same("max.decompressed.message.bytes")])
             .no_effect(reason::DECOMPRESSED)
             .doc("Largest record after decompression. New in Kafka 4.4."),
         long("remote.copy.lag.ms")
