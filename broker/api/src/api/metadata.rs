@@ -46,7 +46,10 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let may_create = version < 4 || request.allow_auto_topic_creation;
     let mut topics = EncodedList::new(version);
     let mut add = |mut topic: MetadataResponseTopic| {
-        if request.include_topic_authorized_operations && topic.error_code == 0 {
+        // As in Kafka, also for a name without a topic: the client learns whether it may create one.
+        let is_hidden = [ErrorCode::TopicAuthorizationFailed, ErrorCode::UnknownTopicId]
+            .contains(&ErrorCode::from_code(topic.error_code));
+        if request.include_topic_authorized_operations && !is_hidden {
             let name: &str = topic.name.as_ref().map_or("", |name| &***name);
             topic.topic_authorized_operations = call.context.authorized_operations(ResourceType::Topic, name);
         }
