@@ -220,10 +220,10 @@ class Wire:
         error, _, offset = struct.unpack(">hqq", rest[-18:])
         return error, offset
 
-    def commit(self, group, topic, offset):
-        """Commits the offset of partition 0, without being a member. Returns the error code."""
-        partition = int32(1) + int32(0) + int64(offset) + string("")
-        body = string(group) + int32(-1) + string("") + int64(-1) + int32(1) + string(topic) + partition
+    def commit(self, group, topic, offset, partition=0):
+        """Commits an offset, without being a member. Returns the error code."""
+        offsets = int32(1) + int32(partition) + int64(offset) + string("")
+        body = string(group) + int32(-1) + string("") + int64(-1) + int32(1) + string(topic) + offsets
         return int.from_bytes(self.call(OFFSET_COMMIT, 2, body)[-2:], "big")
 
     def create_topic(self, topic, partitions=1, replicas=1, **configs):

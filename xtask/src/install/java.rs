@@ -7,9 +7,12 @@ use std::path::{Path, PathBuf};
 use super::stamp::once;
 use crate::shell::{self, Done};
 
-const CLIENT_VERSIONS: [&str; 2] = ["4.3.1", "4.4.0"];
+const NEWEST_CLIENT: &str = "4.4.0";
+const CLIENT_VERSIONS: [&str; 2] = ["4.3.1", NEWEST_CLIENT];
 const TOOLS: &str = "tools-4.3.1";
 const TOOLS_SOURCE: &str = "tests/clients/java/tools";
+const VERSIONS_DRIVER: &str = "tests/clients/versions/java";
+const STREAMS_DRIVER: &str = "tests/clients/versions/streams";
 
 /// Maven's options for jars that join Kafka's class path, which has their dependencies.
 pub const ONLY_LISTED: &[&str] = &["-DexcludeTransitive=true"];
@@ -23,13 +26,14 @@ pub fn tools_folder() -> PathBuf {
     folder(TOOLS)
 }
 
+pub fn client(version: &str) -> Done {
+    let option = format!("-Dkafka.version={version}");
+    jars(&format!("clients-{version}"), "tests/clients/java", &[&option])
+}
+
 pub fn clients_and_tools() -> Done {
     for version in CLIENT_VERSIONS {
-        jars(
-            &format!("clients-{version}"),
-            "tests/clients/java",
-            &[&format!("-Dkafka.version={version}")],
-        )?;
+        client(version)?;
     }
     tools()?;
     archive_classes(&tools_folder())?;
@@ -45,6 +49,28 @@ pub fn application(name: &str) -> Done {
     jars(name, &source, &[])?;
     let sources = java_files(&shell::root().join(source))?;
     compile(name, &sources, &folder(name), &folder(&format!("classes-{name}")))
+}
+
+/// The program of the suite `clients/versions`. It is compiled against the newest client, and runs with all.
+pub fn versions_driver() -> Done {
+    client(NEWEST_CLIENT)?;
+    let sources = java_files(&shell::root().join(VERSIONS_DRIVER))?;
+    let jars = folder(&format!("clients-{NEWEST_CLIENT}"));
+    compile("versions", &sources, &jars, &folder("classes-versions"))
+}
+
+/// A release of Kafka Streams, and the program of the suite `clients/versions` for it.
+pub fn streams_with_driver(version: &str) -> Done {
+    let name = format!("streams-{version}");
+    jars(&name, STREAMS_DRIVER, &[&format!("-Dkafka.version={version}")])?;
+    let mut sources = java_files(&shell::root().join(VERSIONS_DRIVER))?;
+    sources.extend(java_files(&shell::root().join(STREAMS_DRIVER))?);
+    compile(
+        &name,
+        &sources,
+        &folder(&name),
+        &folder(&format!("classes-{name}")),
+    )
 }
 
 /// Copies the dependencies of the pom.xml in `source` to `.cache/java/NAME`.

@@ -6,6 +6,7 @@ mod needs;
 mod servers;
 mod stamp;
 mod system;
+mod versions;
 
 use std::path::PathBuf;
 

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use super::libraries::{cargo_fuzz, go_programs, node_modules, virtual_environment};
 use super::system::{Remedy, Requirement, file, is_root, program};
-use super::{java, servers};
+use super::{java, servers, versions};
 use crate::shell::{self, Done};
 use crate::{dataset, package};
 
@@ -68,10 +68,13 @@ const NEEDS: &[Need] = &[
     cached("java/connect", MAVEN, || java::application("connect")),
     cached("java/flink", MAVEN, || java::application("flink")),
     cached("java/kafka-3.9", MAVEN, || java::jars("kafka-3.9", "tests/mirror/kafka", &[])),
+    cached("java/kafka-4.4", MAVEN, || java::jars("kafka-4.4", "tests/protocol/oracle", &[])),
     cached("java/mirrormaker", MAVEN, || java::jars("mirrormaker", "tests/mirror/mirrormaker", java::ONLY_LISTED)),
     cached("java/spark", MAVEN, || java::jars("spark", "tests/mirror/spark", &[])),
     cached("java/tiered", MAVEN, || java::jars("tiered", "tests/tiered/kafka", java::ONLY_LISTED)),
     cached("java/testcontainers", MAVEN, || java::jars("testcontainers", "tests/runtimes", &[])),
+    cached("versions", &[JDK, MVN, VENV, GO], versions::of_gate),
+    cached("versions/all", &[JDK, MVN, VENV, MICROMAMBA], versions::of_soak),
     cached("engines", &[ROOT, MMDEBSTRAP, VENV, program("pgrep", "procps")], || servers::debian_system("engines")),
     cached("guest", &[ROOT, MMDEBSTRAP, program("qemu-system-x86_64", "qemu-system-x86")], || servers::debian_system("guest")),
     cached("kerberos", &[KERBEROS], servers::kerberos),
@@ -85,7 +88,8 @@ const NEEDS: &[Need] = &[
 ];
 
 const JDK: Requirement = program("javac", "default-jdk-headless");
-const MAVEN: &[Requirement] = &[JDK, program("mvn", "maven")];
+const MVN: Requirement = program("mvn", "maven");
+const MAVEN: &[Requirement] = &[JDK, MVN];
 const MMDEBSTRAP: Requirement = program("mmdebstrap", "mmdebstrap");
 const NODE: &[Requirement] = &[program("node", "nodejs"), program("npm", "npm")];
 const PYTHON: Requirement = program("python3", "python3");

@@ -108,7 +108,7 @@ pub fn prometheus() -> Done {
 }
 
 /// Creates the environment `.cache/NAME`.
-fn conda_forge(name: &str, packages: &[&str]) -> Done {
+pub fn conda_forge(name: &str, packages: &[&str]) -> Done {
     let mut install = shell::program("micromamba");
     install.args([
         "create",

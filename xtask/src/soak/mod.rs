@@ -22,7 +22,7 @@ The minutes are those of the last three parts. The builds and the other parts co
                   seeds        all fixed seeds of the simulations, which must reach every case
                   hunts        the simulations must find each planted bug
                   instructions a record must stay within its budget of instructions
-                  upgrade      rolling upgrades from the last three releases, and back; the first run builds them
+                  upgrade      rolling upgrades from the last four releases, and back; the first run builds them
                   drills       every fault of three real brokers, on each metadata store
                   conformance  the contract of a metadata store, also on etcd with one and five members
                   damage       100 rounds of damage to a replica of three real brokers
@@ -30,6 +30,8 @@ The minutes are those of the last three parts. The builds and the other parts co
                   stores       tiered storage with all its cases: SeaweedFS, MinIO, Azurite and a slow link
                   mirrors      mirrors of three Kafka brokers: elections, kill -9, Kafka Streams, 10,000 idle partitions
                   balance      the balancer with all its cases: kill -9 in each phase, rolling restarts, etcd and ZooKeeper
+                  versions     every listed release of each client, on a plain broker and on a cluster with all features
+                  oracle       the same seeded requests go to Kafka and to ringlog, and the answers are compared
                   story        one cluster of the last release is upgraded, grown, damaged, mirrored, restored and failed over
                   runtimes     the packages in Docker, Podman, Compose and Testcontainers, and under systemd with a power cut
                   arm64        the packages for ARM64 under QEMU: hardware CRC, kcat, and the data of the releases
@@ -53,7 +55,7 @@ enum Part {
 
 /// The parts in their order, with names and shares of the time. Those without a share run once. The suites cannot stop in the middle, so
 /// they come before the parts that can make up for them.
-const PARTS: [(Part, &str, u32); 17] = [
+const PARTS: [(Part, &str, u32); 19] = [
     (Part::Seeds, "seeds", 0),
     (Part::Hunts, "hunts", 0),
     (Part::Instructions, "instructions", 0),
@@ -65,6 +67,8 @@ const PARTS: [(Part, &str, u32); 17] = [
     (Part::Whole("tiered", Pace::Thorough), "stores", 0),
     (Part::Whole("mirror", Pace::Thorough), "mirrors", 0),
     (Part::Whole("balance", Pace::Thorough), "balance", 0),
+    (Part::Whole("clients/versions", Pace::Thorough), "versions", 0),
+    (Part::Whole("protocol/oracle", Pace::Thorough), "oracle", 0),
     (Part::Whole("story", Pace::Thorough), "story", 0),
     (Part::Whole("runtimes", Pace::Thorough), "runtimes", 0),
     (Part::Arm64, "arm64", 0),
@@ -236,7 +240,7 @@ mod tests {
     fn options_select_parts_or_are_refused() {
         let options = parse("30 --only simulations --seed 7 --only fuzz").expect("valid");
         assert_eq!((options.time.as_secs(), options.seed), (1800, 7));
-        assert_eq!(options.parts, PARTS[15..]);
+        assert_eq!(options.parts, PARTS[17..]);
         assert_eq!(parse("1").expect("valid").parts, PARTS);
         for wrong in [
             "",
