@@ -53,7 +53,7 @@ pub(in crate::transaction) fn end_transaction(
         ..ended
     };
     let ended = match step {
-        Step::AbortNothing => ended.complete(now),
+        Step::AbortNothing => Transaction { start: now, ..ended }.complete(now),
         Step::End | Step::Repeat => ended,
     };
     let answer = Response::Producer(Ok(ended.next_identity()));
@@ -138,9 +138,11 @@ fn known(entry: Option<&Entry>) -> Result<(&Entry, &Transaction), ErrorCode> {
 }
 
 /// Aborts an open transaction and fences its producer. The clients get their answers when the decision is replicated.
+/// With `last_epoch`, the producer can still ask for its next epoch.
 pub(in crate::transaction) fn abort_and_fence(
     coordinator: &mut TransactionCoordinator,
     id: &Arc<str>,
+    last_epoch: ProducerEpoch,
     answers: Vec<(Token, Response)>,
 ) {
     let entry = coordinator.entries.get(id);
@@ -163,7 +165,7 @@ pub(in crate::transaction) fn abort_and_fence(
     let change = Change {
         transactional_id: id.clone(),
         transaction: Some(transaction.end(TransactionResult::Abort, true, next_producer_id, now)),
-        last_epoch: ProducerEpoch::NONE,
+        last_epoch,
     };
     coordinator.change(change, answers);
 }

@@ -37,7 +37,7 @@ pub(in crate::transaction) fn abort_timed_out(coordinator: &mut TransactionCoord
             && transaction.start.0.saturating_add(transaction.timeout_ms.into()) < now
     };
     for id in select(coordinator, is_late) {
-        end::abort_and_fence(coordinator, &id, Vec::new());
+        end::abort_and_fence(coordinator, &id, ProducerEpoch::NONE, Vec::new());
     }
     start_timers(coordinator);
 }

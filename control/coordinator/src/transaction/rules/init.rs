@@ -35,11 +35,12 @@ pub(in crate::transaction) fn init_producer_id(
             let identity = (transaction.producer_id, transaction.producer_epoch);
             return coordinator.respond(token, Response::Producer(Ok(identity)));
         }
-        Step::Abort => {
+        Step::Abort(last_epoch) => {
             let id: Arc<str> = request.transactional_id.into();
             let answer = Response::Producer(Err(ErrorCode::ConcurrentTransactions));
-            return end::abort_and_fence(coordinator, &id, vec![(token, answer)]);
+            return end::abort_and_fence(coordinator, &id, last_epoch, vec![(token, answer)]);
         }
+        Step::KeepEpoch(before, last_epoch) => (begin(before.clone(), request.timeout_ms, now), last_epoch),
         Step::RaiseEpoch(before, last_epoch) => {
             let epoch = ProducerEpoch(before.producer_epoch.0.saturating_add(1));
             let raised = Transaction {
@@ -74,8 +75,10 @@ pub(in crate::transaction) fn init_producer_id(
 enum Step<'a> {
     /// The producer has lost the answer. It gets the same one.
     Repeat(&'a Transaction),
-    /// The transaction of the producer before is open: abort it first.
-    Abort,
+    /// A transaction is open: abort it first.
+    Abort(ProducerEpoch),
+    /// The end of the producer's transaction has raised the epoch already.
+    KeepEpoch(&'a Transaction, ProducerEpoch),
     RaiseEpoch(&'a Transaction, ProducerEpoch),
     NewProducerId(Option<&'a Transaction>, ProducerEpoch),
 }
@@ -104,8 +107,13 @@ fn decide<'a>(entry: Option<&'a Entry>, request: &InitProducerId) -> Result<Step
     };
     let last_epoch = request.current.map_or(ProducerEpoch::NONE, |(_, epoch)| epoch);
     Ok(match transaction.state {
-        TransactionState::Ongoing => Step::Abort,
-        _ if is_repeated => Step::Repeat(transaction),
+        // Only the owner of the open transaction may continue after its abort.
+        TransactionState::Ongoing if is_repeated => Step::Abort(ProducerEpoch::NONE),
+        TransactionState::Ongoing => Step::Abort(last_epoch),
+        TransactionState::Empty if is_repeated => Step::Repeat(transaction),
+        _ if is_repeated && transaction.producer_epoch <= LAST_CLIENT_EPOCH => {
+            Step::KeepEpoch(transaction, last_epoch)
+        }
         _ if transaction.is_epoch_exhausted() => Step::NewProducerId(Some(transaction), last_epoch),
         _ => Step::RaiseEpoch(transaction, last_epoch),
     })

@@ -112,3 +112,14 @@ fn leaders_ask_for_partitions_of_the_open_transaction() {
     assert_eq!(host.verify(producer, &[0]), Ok(orders(&[0])));
     assert_eq!(host.verify(at_epoch(producer, 9), &[0]), Err(FENCED));
 }
+
+/// Breaks in production: a filter for long transactions lists a producer that has only aborted an empty one.
+#[test]
+fn an_empty_transaction_starts_with_its_abort() {
+    let mut host = TestHost::new();
+    host.version = TransactionVersion::V2;
+    let producer = host.init(None).unwrap();
+    host.end(producer, Abort).unwrap();
+    let ended = host.transaction().unwrap();
+    assert_eq!(ended.start, ended.last_update);
+}

@@ -47,6 +47,25 @@ fn a_new_producer_aborts_the_transaction_of_the_one_before() {
     assert_eq!(host.init(None), Ok(at_epoch(old, 2)));
 }
 
+/// Breaks in production: a producer that asks for a new epoch in its own transaction is fenced by its own request.
+#[test]
+fn a_producer_continues_after_it_has_aborted_its_transaction_with_a_new_epoch() {
+    let mut host = TestHost::new();
+    let first = host.init(None).unwrap();
+    host.add(first, &[0]).unwrap();
+    assert_eq!(host.init(Some(first)), Err(ErrorCode::ConcurrentTransactions));
+    assert_eq!(host.state(), Some(TransactionState::CompleteAbort));
+    let second = at_epoch(first, 1);
+    assert_eq!(host.init(Some(first)), Ok(second));
+    assert_eq!(host.state(), Some(TransactionState::Empty));
+
+    // A successor that starts between the two requests fences the producer.
+    host.add(second, &[0]).unwrap();
+    assert_eq!(host.init(Some(second)), Err(ErrorCode::ConcurrentTransactions));
+    assert_eq!(host.init(None), Ok(at_epoch(first, 3)));
+    assert_eq!(host.init(Some(second)), Err(ErrorCode::ProducerFenced));
+}
+
 #[test]
 fn a_zombie_does_not_abort_the_transaction_of_its_successor() {
     let mut host = TestHost::new();
