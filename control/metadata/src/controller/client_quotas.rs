@@ -88,6 +88,8 @@ fn check_changes(entity: &Entity, alteration: &QuotaAlteration) -> Result<(), Ap
                 shown(entity)
             )));
         }
+        // As in Kafka, the removal of a key that the entity cannot have changes nothing.
+        let Some(value) = value else { continue };
         let (is_whole, max, type_name) = match QuotaKey::parse(key) {
             Some(quota) if !entity.contains_key(IP) => (quota.is_whole(), i64::MAX as f64, "a LONG"),
             None if entity.contains_key(IP) && key == CONNECTION_CREATION_RATE => {
@@ -95,7 +97,6 @@ fn check_changes(entity: &Entity, alteration: &QuotaAlteration) -> Result<(), Ap
             }
             _ => return Err(invalid(format!("Invalid configuration key {key}"))),
         };
-        let Some(value) = value else { continue };
         if *value <= 0.0 || !value.is_finite() {
             return Err(invalid(format!("Quota {key} must be greater than 0")));
         }
