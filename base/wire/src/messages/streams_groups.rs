@@ -90,9 +90,10 @@ crate::structures! {
         member_id: String,
         member_epoch: i32,
         heartbeat_interval_ms: i32,
+        /// Always 0, as from Kafka: clients of version 0 have no warm-up tasks.
         acceptable_recovery_lag_legacy: i32 [until 0],
         task_offset_interval_ms: i32,
-        acceptable_recovery_lag: i64 [since 1],
+        acceptable_recovery_lag: i64 [since 1] = -1,
         status: Option<Vec<(StreamsStatus, String)>> = Some(Vec::new()),
         /// The three lists of tasks are `None` if none has changed.
         active_tasks: Option<TaskIds>,
@@ -136,7 +137,7 @@ crate::structures! {
         authorized_operations: i32,
         /// The mark of a null struct. Only brokers with a plugin have a description (KIP-1331).
         topology_description: i8 [since 1] = -1,
-        /// 0: not asked, or not known.
+        /// 0: not asked. 1: not stored.
         topology_description_status: i8 [since 1],
         assignor_name: Option<String> [since 1],
     }

@@ -1,5 +1,6 @@
 //! DeleteGroups: deletes empty groups and their offsets.
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use coordinator::group::DeleteGroup;
@@ -20,7 +21,13 @@ pub static API: Api = Api::new(42, "DeleteGroups", (0, 3), |shard, call| {
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: DeleteGroupsRequest = call.decode()?;
     let mut results = Vec::with_capacity(request.groups_names.len());
-    for id in request.groups_names {
+    // A second deletion would report that the deleted group does not exist.
+    let mut seen = BTreeSet::new();
+    for id in request
+        .groups_names
+        .into_iter()
+        .filter(|id| seen.insert(id.clone()))
+    {
         let deleted = match share_group_offsets::delete_all(&shard, &call, &id).await {
             Ok(()) => groups::ask(&shard, &call.context, DeleteGroup(id.clone())).await,
             Err(code) => Err(code),

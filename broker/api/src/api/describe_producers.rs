@@ -6,6 +6,7 @@ use kafka_protocol::messages::describe_producers_response::{
     PartitionResponse, ProducerState, TopicResponse,
 };
 use kafka_protocol::messages::{DescribeProducersRequest, DescribeProducersResponse};
+use metadata::controller::validate_topic_name;
 use shard::Shard;
 use types::{AclOperation, ErrorCode, ResourceType, TopicIdPartition};
 
@@ -35,10 +36,12 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     )
     .await?;
     let topics = results.into_iter().map(|(name, partitions)| {
+        let is_valid = validate_topic_name(&name).is_ok();
         let partitions = partitions.into_iter().map(|(index, result)| {
             let answer = PartitionResponse::default().with_partition_index(index);
             match result {
                 Ok(producers) => answer.with_active_producers(producers),
+                Err(_) if !is_valid => answer.with_error_code(ErrorCode::InvalidTopicException.code()),
                 Err(code) => answer.with_error_code(code.code()),
             }
         });

@@ -44,9 +44,11 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         None => (String::new(), 0),
     };
     let page = shard.node.config.topics.describe_partition_count as usize;
+    // The cursor of an empty page would never advance.
     let mut room = usize::try_from(request.response_partition_limit)
         .unwrap_or(0)
-        .min(page);
+        .min(page)
+        .max(1);
     let mut topics = Vec::new();
     let mut next_cursor = None;
     for name in names.into_iter().filter(|name| *name >= from_name) {

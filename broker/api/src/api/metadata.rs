@@ -151,15 +151,13 @@ fn describe_asked(
     refused: &HashMap<String, ErrorCode>,
 ) -> MetadataResponseTopic {
     if !id.is_nil() {
-        return match view.image.topic(id) {
+        let code = match view.image.topic(id) {
             // The name stays hidden.
-            Some(topic) if refused.contains_key(&*topic.name) => {
-                unknown(None, id, ErrorCode::TopicAuthorizationFailed)
-                    .with_name((view.version < NULL_NAME_SINCE).then(TopicName::default))
-            }
-            Some(topic) => view.describe(topic),
-            None => unknown(None, id, ErrorCode::UnknownTopicId),
+            Some(topic) if refused.contains_key(&*topic.name) => ErrorCode::TopicAuthorizationFailed,
+            Some(topic) => return view.describe(topic),
+            None => ErrorCode::UnknownTopicId,
         };
+        return unknown(None, id, code).with_name((view.version < NULL_NAME_SINCE).then(TopicName::default));
     }
     let Some(name) = name else {
         return unknown(None, id, ErrorCode::InvalidTopicException);

@@ -28,13 +28,11 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: ShareAcknowledgeRequest = call.decode()?;
     let key = SessionKey::new(request.group_id.as_deref(), request.member_id.as_deref());
     let settings = groups::share_settings(&shard, &shard.image(), &key.group).records;
-    let mut response = ShareAcknowledgeResponse {
-        acquisition_lock_timeout_ms: i32::try_from(settings.limits.lock_ms).unwrap_or(i32::MAX),
-        ..ShareAcknowledgeResponse::default()
-    };
+    let mut response = ShareAcknowledgeResponse::default();
     let epoch = request.share_session_epoch;
     let checked = share_version::check(&shard)
         .and_then(|()| call.context.authorize(ResourceType::Group, &key.group))
+        .and_then(|()| share_acknowledgements::check_ids(&key))
         .and_then(|()| match epoch {
             OPENS => Err(ErrorCode::InvalidShareSessionEpoch),
             epoch => shard
@@ -46,6 +44,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         response.error_code = code.code();
         return call.reply(&response);
     }
+    response.acquisition_lock_timeout_ms = i32::try_from(settings.limits.lock_ms).unwrap_or(i32::MAX);
     let asked = share_acknowledgements::asked(&request.topics, request.is_renew_ack);
     let codes = share_acknowledgements::apply(&shard, &call.context, &key, settings, asked).await?;
     if epoch == CLOSES {

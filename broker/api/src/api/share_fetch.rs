@@ -33,7 +33,6 @@ pub static API: Api = Api::new(78, "ShareFetch", (1, 2), |shard, call| {
 
 /// `ShareAcquireMode` of a client that wants no more records than it asks for (KIP-1206).
 const STRICT: i8 = 1;
-const MEMBER_ID_CHARS_MAX: usize = 36;
 /// Pause before a client learns that there are too many sessions. It asks again at once.
 const LIMIT_PAUSE: Duration = Duration::from_millis(500);
 
@@ -45,7 +44,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let mut response = ShareFetchResponse {
         throttle_time_ms: 0,
         error: ErrorCode::None,
-        acquisition_lock_timeout_ms: i32::try_from(settings.limits.lock_ms).unwrap_or(i32::MAX),
+        acquisition_lock_timeout_ms: 0,
         topics: Vec::new(),
         node_endpoints: Vec::new(),
     };
@@ -53,6 +52,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         response.error = code;
         return Ok(Reply::Frame(response.into_pieces(correlation_id)));
     }
+    response.acquisition_lock_timeout_ms = i32::try_from(settings.limits.lock_ms).unwrap_or(i32::MAX);
     let asked = share_acknowledgements::asked(&request.topics, request.is_renew_ack);
     let acknowledged = share_acknowledgements::apply(&shard, &call.context, &key, settings, asked).await?;
 
@@ -116,9 +116,7 @@ async fn begin(
 ) -> Result<(), ErrorCode> {
     share_version::check(shard)?;
     call.context.authorize(ResourceType::Group, &key.group)?;
-    if key.group.is_empty() || key.member.is_empty() || key.member.chars().count() > MEMBER_ID_CHARS_MAX {
-        return Err(ErrorCode::InvalidRequest);
-    }
+    share_acknowledgements::check_ids(key)?;
     let limits = [
         request.max_wait_ms,
         request.min_bytes,

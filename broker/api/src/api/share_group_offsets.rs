@@ -69,6 +69,15 @@ async fn begun(
     groups::ask(shard, &call.context, request).await?
 }
 
+/// Explains why the offsets of a group cannot change. A group of another kind may have the name.
+fn message(code: ErrorCode, group_id: &str) -> Option<String> {
+    match code {
+        ErrorCode::NonEmptyGroup => Some("The group is not empty.".to_owned()),
+        ErrorCode::GroupIdNotFound => Some(format!("Share group {group_id} not found.")),
+        _ => None,
+    }
+}
+
 fn key(group: &str, topic_id: Uuid, partition: i32) -> ShareKey {
     ShareKey {
         group: group.into(),
@@ -225,10 +234,9 @@ async fn alter(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let epoch = match changed {
         Ok(changed) => changed.epoch,
         Err(code) => {
-            let message = (code == ErrorCode::NonEmptyGroup).then(|| text("The group is not empty."));
             let refused = AlterShareGroupOffsetsResponse::default()
                 .with_error_code(code.code())
-                .with_error_message(message);
+                .with_error_message(message(code, &id).map(text));
             return call.reply(&refused);
         }
     };
@@ -239,12 +247,8 @@ async fn alter(shard: Rc<Shard>, mut call: Call) -> Outcome {
         for partition in &topic.partitions {
             let result = match exists(&topic.topic_name, partition.partition_index) {
                 Ok(topic) => {
-                    let initialize = StateRequest::Initialize {
-                        key: key(&id, topic, partition.partition_index),
-                        state_epoch: epoch,
-                        start_offset: partition.start_offset,
-                    };
-                    ask_with_retries(&shard, initialize).await
+                    let key = key(&id, topic, partition.partition_index);
+                    set_offset(&shard, key, epoch, partition.start_offset).await
                 }
                 Err(code) => Err(code),
             };
@@ -277,6 +281,24 @@ async fn alter(shard: Rc<Shard>, mut call: Call) -> Outcome {
     call.reply(&AlterShareGroupOffsetsResponse::default().with_responses(topics))
 }
 
+async fn set_offset(
+    shard: &Rc<Shard>,
+    key: ShareKey,
+    state_epoch: i32,
+    start_offset: i64,
+) -> Result<(), ErrorCode> {
+    // The coordinator keeps existing progress when it is initialized without an offset.
+    if start_offset == Progress::NOT_STARTED {
+        ask_with_retries(shard, StateRequest::Delete { key: key.clone() }).await?;
+    }
+    let initialize = StateRequest::Initialize {
+        key,
+        state_epoch,
+        start_offset,
+    };
+    ask_with_retries(shard, initialize).await
+}
+
 async fn delete(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: DeleteShareGroupOffsetsRequest = call.decode()?;
     if let Err(code) = share_version::check(&shard) {
@@ -289,18 +311,23 @@ async fn delete(shard: Rc<Shard>, mut call: Call) -> Outcome {
         Ok(known) => known.partitions,
         Err(code) => {
             let refused = DeleteShareGroupOffsetsResponse::default().with_error_code(code.code());
-            return call.reply(&refused);
+            return call.reply(&refused.with_error_message(message(code, &id).map(text)));
         }
     };
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in &request.topics {
+        let mut answer =
+            DeleteShareGroupOffsetsResponseTopic::default().with_topic_name(topic.topic_name.clone());
         let found = locate::by_name(&call.context, &image, &topic.topic_name);
         let result = match found.map(|topic| topic.id) {
+            Ok(topic_id) if !known.contains_key(&topic_id) => {
+                // Without a message, tools would say that the topic does not exist.
+                answer.error_message = Some(text("The group has no offsets on this topic."));
+                Err(ErrorCode::UnknownTopicOrPartition)
+            }
             Ok(topic_id) => delete_progress(&shard, &call, &id, topic_id, &known).await,
             Err(code) => Err(code),
         };
-        let answer =
-            DeleteShareGroupOffsetsResponseTopic::default().with_topic_name(topic.topic_name.clone());
         topics.push(match result {
             Ok(topic_id) => answer.with_topic_id(topic_id),
             Err(code) => answer.with_error_code(code.code()),

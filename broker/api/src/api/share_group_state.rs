@@ -53,6 +53,9 @@ pub static SUMMARY: Api = Api::new(87, "ReadShareGroupStateSummary", (0, 1), |sh
 async fn ask(shard: &Rc<Shard>, call: &Call, request: Request) -> Result<Option<Progress>, ErrorCode> {
     call.context.authorize_for_cluster()?;
     let key = request.key().clone();
+    if key.partition < 0 {
+        return Err(ErrorCode::InvalidRequest);
+    }
     let image = shard.image();
     let topic = image
         .topic(key.topic_id)

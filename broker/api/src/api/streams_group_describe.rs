@@ -23,6 +23,8 @@ pub static API: Api = Api::new(89, "StreamsGroupDescribe", (0, 1), |shard, call|
 ]);
 
 const ASSIGNOR: &str = "sticky";
+/// The status of a broker without a plug-in that stores descriptions of topologies (KIP-1331).
+const DESCRIPTION_NOT_STORED: i8 = 1;
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: StreamsGroupDescribeRequest = call.decode()?;
@@ -32,10 +34,15 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             Ok(group) => visible(&call, *group),
             Err(code) => DescribedStreamsGroup::refused(&group_id, code, None),
         };
-        let is_asked = request.include_authorized_operations && group.error_code.is_ok();
+        let is_found = group.error_code.is_ok();
+        let is_asked = request.include_authorized_operations && is_found;
         groups.push(DescribedStreamsGroup {
             authorized_operations: authorized_operations(&call, is_asked, &group.group_id),
-            assignor_name: Some(ASSIGNOR.to_owned()),
+            assignor_name: is_found.then(|| ASSIGNOR.to_owned()),
+            topology_description_status: match is_found && request.include_topology_description {
+                true => DESCRIPTION_NOT_STORED,
+                false => 0,
+            },
             ..group
         });
     }

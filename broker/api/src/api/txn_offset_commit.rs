@@ -6,7 +6,7 @@ use net::messages::{OffsetCommitTopicResponse, TxnOffsetCommitRequest, TxnOffset
 use shard::Shard;
 use shard::coordinators::confirmation::Claim;
 use shard::coordinators::groups;
-use types::{AclOperation, ResourceType};
+use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
 use crate::handling::committed_offsets::CommittedOffsets;
@@ -46,6 +46,10 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let offsets = CommittedOffsets::locate(&call.context, &shard.image(), request.topics, TOPIC_ID_SINCE);
     if offsets.topics.is_empty() {
         return reply(offsets.answer(Ok(Vec::new())));
+    }
+    // The coordinator would reject it, too, but only after the request had begun a transaction.
+    if request.group_id.is_empty() {
+        return reply(offsets.answer(Err(ErrorCode::InvalidGroupId)));
     }
     request.topics = offsets.topics.clone();
     let answer = groups::commit_in_transaction(&shard, &call.context, claim, request).await;

@@ -1,5 +1,7 @@
 //! The topics of requests that commit offsets, and the answers for them.
 
+use std::collections::BTreeMap;
+
 use metadata::image::ClusterImage;
 use net::messages::{OffsetCommitPartition, OffsetCommitTopic, OffsetCommitTopicResponse};
 use node::access::RequestContext;
@@ -39,6 +41,9 @@ impl CommittedOffsets {
                     continue;
                 }
             };
+            // The request has only one of name and id.
+            (*known.name).clone_into(&mut topic.name);
+            topic.topic_id = known.id;
             let exists = |partition: &OffsetCommitPartition| {
                 locate::partition(known, partition.partition_index).is_some()
             };
@@ -48,9 +53,6 @@ impl CommittedOffsets {
                 refused.push(topic.refused(ErrorCode::UnknownTopicOrPartition));
             }
             if !good.is_empty() {
-                // The request has only one of name and id.
-                (*known.name).clone_into(&mut topic.name);
-                topic.topic_id = known.id;
                 topic.partitions = good;
                 topics.push(topic);
             }
@@ -58,13 +60,24 @@ impl CommittedOffsets {
         CommittedOffsets { topics, refused }
     }
 
-    /// The response for all topics. `answer` is that of the coordinator, or its error for all.
+    /// The response for all topics. `answer` is that of the coordinator, or its error for all. It names each topic once,
+    /// because clients keep the results in a map by topic.
     pub fn answer(
         self,
         answer: Result<Vec<OffsetCommitTopicResponse>, ErrorCode>,
     ) -> Vec<OffsetCommitTopicResponse> {
-        let mut answered = answer.unwrap_or_else(|code| Self::refuse_all(&self.topics, code));
-        answered.extend(self.refused);
-        answered
+        let answered = answer.unwrap_or_else(|code| Self::refuse_all(&self.topics, code));
+        if self.refused.is_empty() {
+            return answered;
+        }
+        let mut topics = BTreeMap::new();
+        for mut topic in answered.into_iter().chain(self.refused) {
+            let partitions = std::mem::take(&mut topic.partitions);
+            let merged = topics
+                .entry((topic.name.clone(), topic.topic_id))
+                .or_insert(topic);
+            merged.partitions.extend(partitions);
+        }
+        topics.into_values().collect()
     }
 }

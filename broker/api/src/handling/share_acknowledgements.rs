@@ -18,6 +18,16 @@ use super::locate;
 /// Acknowledgements by topic and partition. An error is that of the request's bytes.
 pub type Asked = Vec<(Uuid, i32, Result<Vec<AcknowledgementBatch>, ErrorCode>)>;
 
+const MEMBER_ID_CHARS_MAX: usize = 36;
+
+/// Checks the ids with which a request names its session.
+pub fn check_ids(key: &SessionKey) -> Result<(), ErrorCode> {
+    match key.group.is_empty() || key.member.is_empty() || key.member.chars().count() > MEMBER_ID_CHARS_MAX {
+        true => Err(ErrorCode::InvalidRequest),
+        false => Ok(()),
+    }
+}
+
 /// The acknowledgements of a request. Renewals have to be announced (`IsRenewAck`).
 pub fn asked(topics: &[ShareTopic], is_renew_ack: bool) -> Asked {
     let partitions = topics.iter().flat_map(|topic| {

@@ -54,7 +54,9 @@ pub async fn change_token(
 pub fn code_and_expiry(changed: Changed) -> (i16, i64) {
     match changed {
         Ok(token) => (ErrorCode::None.code(), token.expires_ms),
-        Err(code) => (code.code(), NO_TIME),
+        // Kafka's broker sets NO_TIME, and its controller leaves the field's default.
+        Err(code @ ErrorCode::DelegationTokenRequestNotAllowed) => (code.code(), NO_TIME),
+        Err(code) => (code.code(), 0),
     }
 }
 
@@ -65,6 +67,15 @@ mod tests {
     use types::SaslMechanism;
 
     use super::*;
+
+    #[test]
+    fn errors_have_kafkas_expiry() {
+        assert_eq!(code_and_expiry(Err(ErrorCode::DelegationTokenNotFound)).1, 0);
+        assert_eq!(
+            code_and_expiry(Err(ErrorCode::DelegationTokenRequestNotAllowed)).1,
+            -1
+        );
+    }
 
     /// Breaks in production: who steals a token has access for ever, because each token can make the next one.
     #[test]

@@ -22,6 +22,10 @@ impl GroupCoordinator {
             Request::DeleteGroup(_) => true,
             // like Kafka, accept the empty group id of the oldest consumers here
             Request::OffsetCommit(_) => fits(group_id),
+            // These check the empty id with their other fields, and answer INVALID_REQUEST.
+            Request::ConsumerGroupHeartbeat(..)
+            | Request::ShareGroupHeartbeat(..)
+            | Request::StreamsGroupHeartbeat(..) => fits(group_id),
             _ => !group_id.is_empty() && fits(group_id),
         };
         if !is_valid {

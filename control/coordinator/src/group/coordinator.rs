@@ -248,6 +248,15 @@ impl GroupCoordinator {
         group.state.apply(record);
     }
 
+    /// The message of GROUP_ID_NOT_FOUND for a request that needs a group of this kind, such as "share".
+    pub(super) fn not_found(&self, group_id: &str, kind: &str) -> String {
+        let is_modern = self.modern.get(group_id).is_some_and(|group| !group.is_dead);
+        match is_modern || self.groups.contains_key(group_id) {
+            true => format!("Group {group_id} is not a {kind} group."),
+            false => format!("Group {group_id} not found."),
+        }
+    }
+
     pub(super) fn handle_request(&mut self, token: Token, context: &RequestContext, request: Request) {
         if let Err(code) = self.admit(&request) {
             // While loading, accept every heartbeat: after an error, all members would join again without

@@ -339,6 +339,7 @@ fn consumer_group(found: ConsumerGroup, coordinator: i32) -> Group {
         let pattern = member
             .subscribed_topic_regex
             .iter()
+            .filter(|regex| !regex.is_empty())
             .map(|regex| regex.to_string());
         Member {
             id: member.member_id.to_string(),

@@ -16,11 +16,8 @@ pub(in crate::group) fn describe(coordinator: &mut GroupCoordinator, token: Toke
         Some(group) if !group.is_dead && group.state.kind == GroupKind::Consumer => {
             described(coordinator, &group.state)
         }
-        found => {
-            let message = match found.is_some() || coordinator.groups.contains_key(id) {
-                true => format!("Group {id} is not a consumer group."),
-                false => format!("Group {id} not found."),
-            };
+        _ => {
+            let message = coordinator.not_found(id, "consumer");
             DescribedConsumerGroup::refused(id, ErrorCode::GroupIdNotFound, Some(message))
         }
     };
@@ -62,7 +59,13 @@ pub(in crate::group) fn described(
             client_id: member.client_id.clone(),
             client_host: member.client_host.clone(),
             subscribed_topic_names: member.subscribed_topic_names.iter().cloned().collect(),
-            subscribed_topic_regex: member.subscribed_topic_regex.as_deref().map(str::to_owned),
+            subscribed_topic_regex: Some(
+                member
+                    .subscribed_topic_regex
+                    .as_deref()
+                    .unwrap_or_default()
+                    .to_owned(),
+            ),
             assignment: named(owned),
             target_assignment: named(group.target(id).clone()),
             member_type: i8::from(member.classic.is_none()),

@@ -287,7 +287,10 @@ impl ConsumerGroup {
 
     pub(in crate::group) fn is_subscribed_to(&self, topic: &str) -> bool {
         let has = |topics: &BTreeSet<String>| topics.contains(topic);
-        let is_input = |topology: &Topology| topology.topics().any(|input| input == topic);
+        let is_input = |topology: &Topology| {
+            let mut subtopologies = topology.subtopologies.iter();
+            subtopologies.any(|subtopology| subtopology.inputs().any(|input| input == topic))
+        };
         if !self.members.is_empty() && self.topology.as_ref().is_some_and(is_input) {
             return true;
         }

@@ -33,6 +33,8 @@ pub(in crate::group) const LEAVES: i32 = -1;
 /// Stands for a rebalance timeout that has not changed.
 pub(in crate::group) const UNCHANGED: i32 = -1;
 
+pub(in crate::group) const EMPTY_GROUP_ID: &str = "GroupId can't be empty.";
+
 /// First version in which the client makes its member id (KIP-1082).
 const MEMBER_ID_FROM_CLIENT_SINCE: i16 = 1;
 
@@ -140,6 +142,9 @@ fn check(
     let needs_member_id = api_version >= MEMBER_ID_FROM_CLIENT_SINCE || request.member_epoch != JOINS;
     if needs_member_id && request.member_id.trim().is_empty() {
         return invalid("MemberId can't be empty.");
+    }
+    if request.group_id.is_empty() {
+        return invalid(EMPTY_GROUP_ID);
     }
     if is_blank(&request.instance_id) {
         return invalid("InstanceId can't be empty.");
@@ -387,8 +392,8 @@ fn check_epoch(current: &CurrentAssignment, sender: &HeartbeatSender<'_>) -> Res
     refuse(
         ErrorCode::FencedMemberEpoch,
         format!(
-            "The consumer group member has member epoch {given}, but the group coordinator has {}. The member must \
-             abandon all its partitions and rejoin.",
+            "The member has member epoch {given}, but the group coordinator has {}. The member must abandon its \
+             assignment and rejoin.",
             current.epoch
         ),
     )

@@ -87,17 +87,14 @@ pub(in crate::group) fn check_commit(
     }
 }
 
-/// Clients without a member id may always fetch.
+/// Clients without a member id may always fetch. A share group has no committed offsets, which is no error.
 pub(in crate::group) fn check_fetch(
     group: &ConsumerGroup,
     member_id: Option<&str>,
     member_epoch: i32,
 ) -> Result<(), ErrorCode> {
-    if group.kind == GroupKind::Share {
-        return Err(ErrorCode::GroupIdNotFound);
-    }
     let member_id = member_id.unwrap_or_default();
-    if member_id.is_empty() && member_epoch < 0 {
+    if group.kind == GroupKind::Share || member_id.is_empty() && member_epoch < 0 {
         return Ok(());
     }
     let (id, _) = group.member(member_id).ok_or(ErrorCode::UnknownMemberId)?;

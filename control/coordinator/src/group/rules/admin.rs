@@ -27,12 +27,12 @@ pub(in crate::group) fn describe(
 ) {
     let group = match coordinator.groups.get(group_id.as_str()) {
         Some(group) => described(group),
-        None => absent(group_id, context.api_version),
+        None => absent(coordinator, group_id, context.api_version),
     };
     coordinator.out.respond(token, Response::DescribeGroup(group));
 }
 
-fn absent(group_id: String, api_version: i16) -> DescribedGroup {
+fn absent(coordinator: &GroupCoordinator, group_id: String, api_version: i16) -> DescribedGroup {
     let has_error_code = api_version >= GROUP_ID_NOT_FOUND_SINCE;
     DescribedGroup {
         error_code: if has_error_code {
@@ -40,7 +40,7 @@ fn absent(group_id: String, api_version: i16) -> DescribedGroup {
         } else {
             ErrorCode::None
         },
-        error_message: has_error_code.then(|| format!("Group {group_id} not found.")),
+        error_message: has_error_code.then(|| coordinator.not_found(&group_id, "classic")),
         group_state: GroupState::Dead.name().to_owned(),
         group_id,
         ..Default::default()

@@ -19,7 +19,7 @@ pub(in crate::group) fn describe(coordinator: &mut GroupCoordinator, token: Toke
             ..described(coordinator, &group.state)
         },
         None => {
-            let message = format!("Group {group_id} is not a share group.");
+            let message = coordinator.not_found(group_id, "share");
             DescribedConsumerGroup::refused(group_id, ErrorCode::GroupIdNotFound, Some(message))
         }
     };

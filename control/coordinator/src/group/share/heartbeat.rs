@@ -10,7 +10,7 @@ use super::assignor;
 use crate::group::cluster::Cluster;
 use crate::group::config::ConsumerGroupSettings;
 use crate::group::consumer::group::ConsumerGroup;
-use crate::group::consumer::heartbeat::{JOINS, LEAVES, Refusal, names, refuse};
+use crate::group::consumer::heartbeat::{EMPTY_GROUP_ID, JOINS, LEAVES, Refusal, names, refuse};
 use crate::group::consumer::leave;
 use crate::group::consumer::subscription::{partition_count, topic_ids};
 use crate::group::consumer::target;
@@ -55,6 +55,9 @@ fn answer(
     let invalid = |message: &str| refuse(ErrorCode::InvalidRequest, message);
     if request.member_id.trim().is_empty() {
         return invalid("MemberId can't be empty.");
+    }
+    if request.group_id.is_empty() {
+        return invalid(EMPTY_GROUP_ID);
     }
     if request.member_epoch < LEAVES {
         return invalid("MemberEpoch is invalid.");

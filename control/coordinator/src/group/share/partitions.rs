@@ -21,7 +21,17 @@ pub(in crate::group) fn partitions(
     let refused = |code| Response::SharePartitions(Err(code));
     let id = request.group_id.as_str();
     let is_new = !coordinator.modern.contains_key(id) && !coordinator.groups.contains_key(id);
-    if is_new && matches!(request.change, SharePartitionsChange::Begin(_)) {
+    if is_new && let SharePartitionsChange::Begin(begun) = &request.change {
+        // A request that names no existing partition must not leave a group behind.
+        if begun.is_empty() {
+            let nothing = SharePartitionsResponse {
+                epoch: 0,
+                partitions: SharePartitions::new(),
+            };
+            return coordinator
+                .out
+                .respond(token, Response::SharePartitions(Ok(nothing)));
+        }
         let group = ModernGroup::new(ConsumerGroup::new(id.into(), GroupKind::Share));
         coordinator.modern.insert(id.into(), group);
     }

@@ -10,9 +10,10 @@ use crate::Token;
 use crate::group::consumer::describe::described;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::heartbeat::names;
+use crate::group::consumer::subscription::partition_count;
 use crate::group::coordinator::GroupCoordinator;
 use crate::group::message::Response;
-use crate::group::record::{GroupKind, TopicPartitions};
+use crate::group::record::{GroupKind, TopicPartitions, Topology};
 
 /// The state of a group by Kafka's names. An application that waits for its topics is not ready.
 pub(in crate::group) fn state_name(group: &ConsumerGroup, image: &ClusterImage) -> &'static str {
@@ -59,18 +60,37 @@ pub(in crate::group) fn describe(coordinator: &mut GroupCoordinator, token: Toke
                 group_state: state_name(&group.state, &coordinator.cluster.image).to_owned(),
                 group_epoch: common.group_epoch,
                 assignment_epoch: common.assignment_epoch,
-                topology: group.state.topology().cloned(),
+                topology: group
+                    .state
+                    .topology()
+                    .map(|topology| with_partition_counts(topology, &coordinator.cluster.image)),
                 members: members.collect(),
                 ..DescribedStreamsGroup::default()
             }
         }
         None => {
-            let message = format!("Group {group_id} is not a streams group.");
+            let message = coordinator.not_found(&group_id, "streams");
             DescribedStreamsGroup::refused(&group_id, ErrorCode::GroupIdNotFound, Some(message))
         }
     };
     let answer = Response::StreamsGroupDescribe(Box::new(group));
     coordinator.out.respond(token, answer);
+}
+
+/// Once the application can run, its internal topics are described with the partition counts that the broker has derived.
+fn with_partition_counts(topology: &Topology, image: &ClusterImage) -> Topology {
+    let mut described = topology.clone();
+    if matches!(plan(topology, image), Plan::Ready(_)) {
+        for subtopology in &mut described.subtopologies {
+            let repartitioned = subtopology.repartition_source_topics.iter_mut();
+            for topic in repartitioned.chain(&mut subtopology.state_changelog_topics) {
+                if let Some(existing) = image.topic_by_name(&topic.name) {
+                    topic.partition_count = partition_count(existing);
+                }
+            }
+        }
+    }
+    described
 }
 
 fn assignment(tasks: &TopicPartitions) -> StreamsAssignment {

@@ -18,8 +18,8 @@ use super::topology::{Plan, plan};
 use crate::group::cluster::Cluster;
 use crate::group::consumer::group::{ConsumerGroup, LEFT_FOR_A_WHILE};
 use crate::group::consumer::heartbeat::{
-    HeartbeatSender, JOINS, LEAVES, Refusal, UNCHANGED, admit, heartbeat_interval_ms, names, reconcile,
-    refuse,
+    EMPTY_GROUP_ID, HeartbeatSender, JOINS, LEAVES, Refusal, UNCHANGED, admit, heartbeat_interval_ms, names,
+    reconcile, refuse,
 };
 use crate::group::consumer::target;
 use crate::group::consumer::{conversion, leave};
@@ -118,6 +118,9 @@ fn sender(request: &StreamsGroupHeartbeatRequest) -> Result<HeartbeatSender<'_>,
     let is_blank = |text: &Option<String>| text.as_deref().is_some_and(|text| text.trim().is_empty());
     if request.member_id.trim().is_empty() {
         return invalid("MemberId can't be empty.");
+    }
+    if request.group_id.is_empty() {
+        return invalid(EMPTY_GROUP_ID);
     }
     if is_blank(&request.instance_id) {
         return invalid("InstanceId can't be empty.");
@@ -336,7 +339,6 @@ fn advance(
         heartbeat_interval_ms: interval_ms,
         task_offset_interval_ms: settings.task_offset_interval_ms,
         acceptable_recovery_lag: settings.acceptable_recovery_lag,
-        acceptable_recovery_lag_legacy: i32::try_from(settings.acceptable_recovery_lag).unwrap_or(i32::MAX),
         status: Some(status),
         active_tasks,
         standby_tasks,
