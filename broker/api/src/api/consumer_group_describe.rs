@@ -56,6 +56,12 @@ pub(super) fn for_client(
         let message = "The group has described topic(s) that the client is not authorized to describe.";
         return DescribedConsumerGroup::refused(id, code, Some(message.to_owned()));
     }
+    if call.context.connection.is_ringlog() {
+        // The commands of releases up to 0.5.0 would show the empty pattern as a subscription.
+        for member in &mut group.members {
+            member.subscribed_topic_regex.take_if(|regex| regex.is_empty());
+        }
+    }
     let is_asked = include_authorized_operations && group.error_code.is_ok();
     group.authorized_operations = authorized_operations(call, is_asked, id);
     group

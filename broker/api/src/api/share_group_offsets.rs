@@ -320,7 +320,8 @@ async fn delete(shard: Rc<Shard>, mut call: Call) -> Outcome {
             DeleteShareGroupOffsetsResponseTopic::default().with_topic_name(topic.topic_name.clone());
         let found = locate::by_name(&call.context, &image, &topic.topic_name);
         let result = match found.map(|topic| topic.id) {
-            Ok(topic_id) if !known.contains_key(&topic_id) => {
+            // `ringlog group delete-offsets` may be repeated, in every release.
+            Ok(topic_id) if !known.contains_key(&topic_id) && !call.context.connection.is_ringlog() => {
                 // Without a message, tools would say that the topic does not exist.
                 answer.error_message = Some(text("The group has no offsets on this topic."));
                 Err(ErrorCode::UnknownTopicOrPartition)

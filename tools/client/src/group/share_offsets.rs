@@ -13,7 +13,6 @@ use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, GroupId, TopicName,
 };
 use net::messages::DescribeShareGroupOffsetsRequest;
-use types::ErrorCode;
 
 use super::committed::{Commits, Committed, GROUPS_PER_REQUEST, GroupCommits, Offsets};
 use crate::{AskError, Cluster, refused, retry, text};
@@ -123,7 +122,7 @@ pub async fn set_at(
 }
 
 impl Cluster {
-    /// Deletes the offsets of a share group, which has them for whole topics. A topic without offsets is no error.
+    /// Deletes the offsets of a share group, which has them for whole topics.
     #[reactor::boxed(?Send)]
     pub async fn delete_share_offsets(&self, group: &str, topics: &BTreeSet<String>) -> Result<(), AskError> {
         let topics = topics.iter().map(|topic| {
@@ -139,13 +138,7 @@ impl Cluster {
                 answer.error_code,
                 answer.error_message.as_ref(),
             )?;
-            let existing = self.topics(None).await?;
             for topic in &answer.responses {
-                // Brokers have the same error for a missing topic and for one without offsets.
-                let exists = existing.iter().any(|known| known.name == *topic.topic_name.0);
-                if exists && topic.error_code == ErrorCode::UnknownTopicOrPartition.code() {
-                    continue;
-                }
                 let what = format!("group {group}, topic {}", &*topic.topic_name.0);
                 refused(what, topic.error_code, topic.error_message.as_ref())?;
             }
