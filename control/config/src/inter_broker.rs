@@ -16,17 +16,24 @@ const PROTOCOL: &str = "security.inter.broker.protocol";
 pub(super) fn name(broker: &Reader<'_>) -> Option<String> {
     match asked(broker) {
         Ok(Some(name)) => Some(name),
-        Ok(None) if default::choose(broker) == Choice::Plaintext => Some(default::KAFKAS.to_owned()),
-        Ok(None) | Err(_) => earlier_name(broker),
+        Ok(None) => match default::choose(broker) {
+            Choice::Plaintext | Choice::PlaintextInDoubt => Some(default::KAFKAS.to_owned()),
+            Choice::First | Choice::FirstInDoubt => earlier_name(broker),
+        },
+        Err(_) => earlier_name(broker),
     }
 }
 
-/// A warning for a file with which Kafka would replicate through another listener, if that may be what the operator wants.
+/// A warning for a file that does not show which of two listeners the operator wants.
 pub(super) fn doubt(broker: &Reader<'_>) -> Option<String> {
-    let is_in_doubt = asked(broker) == Ok(None) && default::choose(broker) == Choice::FirstInDoubt;
-    let first = earlier_name(broker).filter(|_| is_in_doubt)?;
+    let first = earlier_name(broker).filter(|_| asked(broker) == Ok(None))?;
+    let choice = match default::choose(broker) {
+        Choice::Plaintext | Choice::First => return None,
+        Choice::PlaintextInDoubt => format!("PLAINTEXT, and releases up to 0.5.0 would use {first}"),
+        Choice::FirstInDoubt => format!("{first}, and Kafka would use PLAINTEXT"),
+    };
     Some(format!(
-        "brokers replicate through {first}, the first listener, and Kafka would use PLAINTEXT. Set {NAME} to choose one"
+        "brokers replicate through {choice}. Set {NAME} to choose one"
     ))
 }
 

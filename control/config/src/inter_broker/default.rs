@@ -18,6 +18,8 @@ pub(super) const KAFKAS: &str = "PLAINTEXT";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Choice {
     Plaintext,
+    /// The first listener might work, too.
+    PlaintextInDoubt,
     First,
     /// PLAINTEXT might work, too.
     FirstInDoubt,
@@ -67,7 +69,10 @@ pub(super) fn choose(broker: &Reader<'_>) -> Choice {
         // The whole cluster may be on this machine, and its control listeners must not open to the network.
         Ordering::Less if first_reach == Reach::Loopback => Choice::FirstInDoubt,
         Ordering::Equal if kafkas_host != first_host => Choice::FirstInDoubt,
-        Ordering::Equal | Ordering::Less => Choice::Plaintext,
+        Ordering::Less if kafkas_reach == Reach::Voter || first_reach >= Reach::Forwarded => {
+            Choice::Plaintext
+        }
+        Ordering::Equal | Ordering::Less => Choice::PlaintextInDoubt,
     }
 }
 
@@ -111,7 +116,7 @@ mod tests {
         let (config, warnings) = BrokerConfig::from_settings(settings).unwrap();
         let warns = warnings
             .iter()
-            .any(|warning| warning.to_string().contains("Kafka would use"));
+            .any(|warning| warning.to_string().contains("to choose one"));
         config.replication.listener + if warns { "?" } else { "" }
     }
 
@@ -121,13 +126,7 @@ mod tests {
         for (store, protocol, advertised) in [
             (ETCD, "PLAINTEXT", "A://localhost:1,PLAINTEXT://kafka1:2"),
             (ETCD, "PLAINTEXT", "A://localhost:11,PLAINTEXT://localhost:2"),
-            (
-                ETCD,
-                "PLAINTEXT",
-                "A://kafka.example.com:1,PLAINTEXT://10.0.0.1:2",
-            ),
             (ETCD, "PLAINTEXT", "A://10.0.0.1:30001,PLAINTEXT://k-0.k.svc:2"),
-            (ETCD, "PLAINTEXT", "A://same.example:1,PLAINTEXT://same.example:2"),
             (ETCD, "SSL", "A://localhost:1,PLAINTEXT://kafka1:2"),
             (
                 "quorum://1@k.svc:9",
@@ -140,6 +139,16 @@ mod tests {
                 chosen(store, protocol, advertised),
                 "PLAINTEXT",
                 "{protocol} {advertised}"
+            );
+        }
+        for advertised in [
+            "A://kafka.example.com:1,PLAINTEXT://10.0.0.1:2",
+            "A://same.example:1,PLAINTEXT://same.example:2",
+        ] {
+            assert_eq!(
+                chosen(ETCD, "PLAINTEXT", advertised),
+                "PLAINTEXT?",
+                "{advertised}"
             );
         }
     }
