@@ -44,7 +44,7 @@ impl AddAssign<Duration> for Instant {
     }
 }
 
-/// The current time of the monotonic clock.
+/// The current time of the monotonic clock, which also advances while the machine is suspended.
 #[inline]
 pub fn now() -> Instant {
     if !cfg!(feature = "simulation") {
@@ -77,8 +77,10 @@ pub fn fill_with_random(bytes: &mut [u8]) {
     }
 }
 
+/// CLOCK_MONOTONIC would omit the time for which the machine is suspended. A session would outlive its end, and the time of day would
+/// seem to have jumped.
 pub(crate) fn os_now() -> Instant {
-    let (secs, nanos) = os_clock(libc::CLOCK_MONOTONIC);
+    let (secs, nanos) = os_clock(libc::CLOCK_BOOTTIME);
     Instant(secs as u64 * 1_000_000_000 + nanos as u64) // it overflows 584 years after the boot
 }
 

@@ -6,7 +6,8 @@ import time
 from collections import namedtuple
 from pathlib import Path
 
-from broker import CACHE, TARGET, java
+from broker import CACHE, RINGLOG, TARGET, java
+from shell import Shell
 from storage import delete_records, kcat, metric
 from suite import Skip, command, wait_until
 
@@ -506,10 +507,28 @@ def scrubbing(t):
         broker.stop()
 
 
+def after_a_suspend(t):
+    with t.case("retention continues after the machine was suspended"):
+        if TARGET == "kafka":
+            raise Skip("only ringlog distrusts its clock")
+        broker = t.broker(CLEANER, start=False)
+        library = broker.home / "suspended.so"
+        command(["cc", "-shared", "-fPIC", Path(__file__).with_name("suspended.c"), "-o", library])
+        serve = broker.ringlog_command()
+        broker.ringlog_command = lambda: ["env", f"LD_PRELOAD={library}", *serve]
+        broker.start()
+        shell = Shell(broker.bootstrap)
+        shell.json("topic create slept --config retention.ms=3600000")
+        command([RINGLOG, "produce", "slept", "--bootstrap", broker.bootstrap], input=b"before the night\n")
+        (broker.home / "has-slept").touch()
+        wait_until(lambda: kcat(broker, "-Q", "-t", "slept:0:-2")[1].split()[-1] == "1", "the record to expire")
+
+
 def run(t):
     broker = t.broker(CLEANER)
     compaction(t, broker)
     killed(t)
     idle(t)
     retention(t, broker)
+    after_a_suspend(t)
     scrubbing(t)
