@@ -82,6 +82,10 @@ class Network:
         """Drops all packets from `source` to `target`."""
         self._nft(target, f"add rule inet {self.name} in ip saddr {self.address(source)} drop")
 
+    def drop_large(self, source, target):
+        """Drops the packets from `source` to `target` that a link with a small MTU would not pass."""
+        self._nft(target, f"add rule inet {self.name} in ip saddr {self.address(source)} meta length > 1400 drop")
+
     def apart(self, one, other):
         self.one_way(one, other)
         self.one_way(other, one)

@@ -20,6 +20,7 @@ sys.path.extend(str(Path(__file__).resolve().parents[1] / folder) for folder in 
 
 import drills
 import history
+import large_packets
 import rounds
 from cluster import Cluster
 from hung_disks import hung_disk, mount_disk
@@ -125,6 +126,7 @@ def run(t):
         with t.case("sick brokers"):
             raise Skip("Kafka leaves a sick broker its partitions")
         return
+    large_packets.run(t)
     for store in os.environ.get("RINGLOG_TEST_STORE", "quorum,etcd").split(","):
         stalls = defaultdict(dict)
         with ExitStack() as cleanup:

@@ -63,7 +63,9 @@ pub(super) async fn run(shard: Rc<Shard>, fetcher: Rc<Fetcher>) {
             Err(FetchError::NotRegistered) => reactor::sleep(RETRY_AFTER).await,
             Err(error) => {
                 tracing::debug!(leader = %fetcher.leader, %error, "fetching from the leader was interrupted");
-                watch.failed();
+                if fetcher.may_delay_producers() {
+                    watch.failed();
+                }
                 if reactor::now().saturating_since(began) > RETRY_AFTER_MAX {
                     pause = RETRY_AFTER; // the session worked for a while
                 }
@@ -81,7 +83,9 @@ async fn follow_leader(
     watch: &mut LinkWatch<'_>,
 ) -> Result<(), FetchError> {
     let mut session = LeaderSession::begin(shard, fetcher).await?;
-    watch.connected();
+    if fetcher.is_empty() {
+        watch.works();
+    }
     fetcher.begin_session();
     let own_shard = (shard.id().0, shard.router.shard_count());
     // The leader's listener assigns connections to its shards in turn. One of the next connections reaches
@@ -108,7 +112,7 @@ async fn follow_leader(
         if fetcher.purpose == Purpose::CatchUp && session.leader.in_flight.is_none() {
             shard.replication.fetchers.hand_over(shard, fetcher);
         }
-        session.send_if_due().await?;
+        session.send_if_due(watch).await?;
         match session.next_event(watch).await? {
             Event::Changed => {}
             Event::Answer(answer) => handle_response(shard, fetcher, answer).await,
@@ -140,7 +144,7 @@ impl<'a> LeaderSession<'a> {
     }
 
     /// Sends the next fetch if none is in flight and there is a partition to follow.
-    async fn send_if_due(&mut self) -> Result<(), FetchError> {
+    async fn send_if_due(&mut self, watch: &LinkWatch<'_>) -> Result<(), FetchError> {
         let is_due = self.fetcher.has_changes() || self.fetcher.has_session_partitions();
         if self.leader.in_flight.is_some() || !is_due {
             return Ok(());
@@ -162,6 +166,10 @@ impl<'a> LeaderSession<'a> {
             let until_ms = i32::try_from(at.saturating_since(now).as_millis() + 1).unwrap_or(wait);
             self.leader.fetch.max_wait_ms = self.leader.fetch.max_wait_ms.min(until_ms);
         }
+        // Only the response ends the report of a broken link, so an idle leader must not hold it back.
+        if watch.is_broken() {
+            self.leader.fetch.max_wait_ms = 0;
+        }
         let sent = self.leader.send(&named, &forgotten).await;
         self.leader.fetch.max_wait_ms = wait;
         sent
@@ -180,6 +188,7 @@ impl<'a> LeaderSession<'a> {
             .map_or(silence_ends, |at| at.min(silence_ends));
         let until = deadline.saturating_since(now);
         let Some(in_flight) = self.leader.in_flight else {
+            watch.works(); // no response could show it
             let _woken_or_late = reactor::timeout(until, self.fetcher.wake.notified()).await;
             return Ok(Event::Changed);
         };
@@ -199,6 +208,7 @@ impl<'a> LeaderSession<'a> {
             return Ok(Event::Changed);
         };
         watch.waited(reactor::now().saturating_since(self.leader.sent));
+        watch.works();
         Ok(Event::Answer(self.leader.accept(in_flight, frame)?))
     }
 }

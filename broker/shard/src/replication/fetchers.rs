@@ -273,6 +273,11 @@ impl Fetcher {
         }
     }
 
+    /// No producer waits for a new replica before it is in the ISR.
+    pub(super) fn may_delay_producers(&self) -> bool {
+        self.purpose != Purpose::CatchUp || !self.leaving.borrow().is_empty()
+    }
+
     pub(super) fn is_stopped(&self) -> bool {
         self.is_stopped.get()
     }

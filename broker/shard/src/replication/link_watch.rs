@@ -1,7 +1,7 @@
 //! Notices that a fetcher's link to its leader is broken, and has the heartbeats report that.
 //!
 //! A link that drops packets ends no connection. So a late response makes the fetcher connect again, long before
-//! `replica.socket.timeout.ms`. The link counts as broken until a new connection works.
+//! `replica.socket.timeout.ms`. The link counts as broken until a fetch is answered: with a wrong MTU, new connections still work.
 
 use std::time::Duration;
 
@@ -48,7 +48,11 @@ impl<'a> LinkWatch<'a> {
         self.recent_wait = wait.max(self.recent_wait * 7 / 8);
     }
 
-    pub(super) fn connected(&mut self) {
+    pub(super) fn is_broken(&self) -> bool {
+        self.broken.is_some()
+    }
+
+    pub(super) fn works(&mut self) {
         self.broken = None;
     }
 
@@ -65,6 +69,6 @@ impl<'a> LinkWatch<'a> {
             .broker(self.leader)
             .is_some_and(|leader| leader.is_active());
         self.broken.take_if(|_| !is_active);
-        self.broken.is_some()
+        self.is_broken()
     }
 }
