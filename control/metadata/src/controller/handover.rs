@@ -10,7 +10,7 @@ use types::{BrokerId, LeanCollect};
 use super::brokers::change_of;
 use super::decider::{Context, Controller};
 use super::elections::{self, Candidates, ElectionConfigs, Found};
-use super::impairments::Verdict;
+use super::impairments::{Link, Verdict};
 use super::partition_change::Election;
 use crate::image::{ClusterImage, Impairment};
 use crate::record::{BrokerRegistrationChangeRecord, PartitionChangeRecord, Record};
@@ -24,18 +24,24 @@ impl Controller {
         let state = (
             image.position().offset,
             context.liveness.impairments().responsive(context.now),
+            context.liveness.impairments().reported_links(),
         );
         if records.is_empty() && context.liveness.handed_over_at.as_ref() == Some(&state) {
             return records;
         }
         if let Ok((image, _)) = image.apply(&records) {
-            records.extend(self.relieve_brokers(&image, &state.1));
+            records.extend(self.relieve_brokers(&image, &state.1, &state.2));
         }
         context.liveness.handed_over_at = records.is_empty().then_some(state);
         records
     }
 
-    fn relieve_brokers(&self, image: &ClusterImage, responsive: &BTreeSet<BrokerId>) -> Vec<Record> {
+    fn relieve_brokers(
+        &self,
+        image: &ClusterImage,
+        responsive: &BTreeSet<BrokerId>,
+        broken: &BTreeSet<Link>,
+    ) -> Vec<Record> {
         self.with_election_configs(image, |mut configs| {
             let unfit = image
                 .active_brokers()
@@ -47,11 +53,9 @@ impl Controller {
                 let is_first =
                     |found: &Found<'_>| unfit.iter().find(|id| found.2.replicas.contains(id)) == Some(broker);
                 let found = image.partitions_of(*broker).filter(is_first);
-                records.extend(
-                    found.filter_map(|found| {
-                        relieve(found, image, responsive, &mut configs).map(Record::from)
-                    }),
-                );
+                records.extend(found.filter_map(|found| {
+                    relieve(found, image, responsive, broken, &mut configs).map(Record::from)
+                }));
             }
             records
         })
@@ -62,6 +66,7 @@ fn relieve(
     found: Found<'_>,
     image: &ClusterImage,
     responsive: &BTreeSet<BrokerId>,
+    broken: &BTreeSet<Link>,
     configs: &mut ElectionConfigs<'_>,
 ) -> Option<PartitionChangeRecord> {
     let (partition, leader) = (found.2, found.2.leader?);
@@ -95,6 +100,12 @@ fn relieve(
             change.isr.clear();
         }
     }
+    // A follower that does not reach the leader lacks the records of `acks=1` since its link broke. It leads only if the partition
+    // would otherwise stay with an impaired leader.
+    let is_cut_off = |id: &BrokerId| broken.contains(&[*id, leader]);
+    if !is_impaired(&leader) || !successors.iter().all(is_cut_off) {
+        successors.retain(|id| !is_cut_off(id));
+    }
     if successors.is_empty() {
         successors.push(leader);
     }
@@ -104,7 +115,16 @@ fn relieve(
         .copied()
         .filter(|id| !successors.contains(id));
     let others: BTreeSet<BrokerId> = others.lean_collect();
-    elections::build(change, image, found, Candidates::without(&others))
+    let record = elections::build(change, image, found, Candidates::without(&others))?;
+    if is_cut_off(&record.leader) {
+        tracing::warn!(
+            topic = %found.0.name,
+            partition = found.1.0,
+            leader = record.leader.0,
+            "the new leader did not reach the old one: recent records of acks=1 may be lost"
+        );
+    }
+    Some(record)
 }
 
 fn record_of(verdict: Verdict<'_>) -> Record {

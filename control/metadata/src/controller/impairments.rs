@@ -6,7 +6,7 @@
 //! |---|---|---|
 //! | disk stalled | an fsync takes 1 | half of the others have needed a quarter of its time |
 //! | metadata late | it has not received a change of its partitions for 2 | the same |
-//! | link broken | a follower has not reached a leader for 2, while both sent heartbeats | most brokers would have to be blamed |
+//! | link broken | a follower has not reached a leader for 2, while both sent heartbeats | no producer waits for it, or most brokers would have to be blamed |
 //! | disk full | a log directory has been full for 1/2 | all directories of all brokers are full |
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +31,7 @@ const HOLD_MAX: Duration = Duration::from_secs(300);
 const RELAPSE_WINDOW: Duration = Duration::from_secs(900);
 
 /// A follower, and the leader that it does not reach.
-type Link = [BrokerId; 2];
+pub(super) type Link = [BrokerId; 2];
 
 #[derive(Clone, Debug, Default)]
 struct Reporter {
@@ -92,6 +92,13 @@ impl Impairments {
                 && known.disk_wait <= self.timeout
         });
         found.map(|(id, _)| *id).lean_collect()
+    }
+
+    /// The links that followers report as broken, however recently.
+    pub(super) fn reported_links(&self) -> BTreeSet<Link> {
+        let reporters = self.reporters.iter();
+        let links = reporters.flat_map(|(id, known)| known.unreachable.keys().map(|leader| [*id, *leader]));
+        links.lean_collect()
     }
 
     /// `metadata_wait` is the age of the oldest change of its partitions that the broker has not received.
@@ -249,6 +256,8 @@ impl Impairments {
                 .is_some_and(|broker| broker.impairment == Some(impairment))
         };
         let was_blamed = |id| has(id, Impairment::LinkBroken);
+        // A hand-over ends the wait of producers, so the blame stays while the link is broken.
+        links.retain(|(link, _)| link.iter().copied().any(was_blamed) || producers_wait(*link, image));
         let (mut blamed, mut suspect_count) = (BTreeSet::new(), 0);
         loop {
             // For each broker: the links that have been broken for long enough, and all.
@@ -332,6 +341,16 @@ impl Reporter {
         };
         false
     }
+}
+
+/// Whether the follower is in the ISR of one of the leader's partitions, or that ISR is too small for `acks=all`.
+fn producers_wait([follower, leader]: Link, image: &ClusterImage) -> bool {
+    image.partitions_of(follower).any(|(_, _, partition)| {
+        // The metadata lists such replicas only while the ISR is too small.
+        let is_too_small =
+            !partition.eligible_leader_replicas.is_empty() || !partition.last_known_elr.is_empty();
+        partition.leader == Some(leader) && (partition.isr.contains(&follower) || is_too_small)
+    })
 }
 
 fn follow<K: Copy + Ord>(since: &mut BTreeMap<K, Instant>, reported: &[K], now: Instant) {

@@ -26,7 +26,7 @@ use types::{BrokerId, LeanCollect, Offset};
 
 use super::deposals::{LeadershipChange, UnreadChanges};
 use super::features::all_report_logs;
-use super::impairments::Impairments;
+use super::impairments::{Impairments, Link};
 use super::log_comparison::LogReports;
 use super::request::HealthReport;
 use crate::image::{BrokerImage, ClusterImage};
@@ -150,8 +150,8 @@ pub struct Liveness {
     impairments: Impairments,
     /// Runs from the first heartbeat on.
     handover: Timer,
-    /// The offset of an image in which nothing is left to hand over to these brokers.
-    pub(super) handed_over_at: Option<(Offset, BTreeSet<BrokerId>)>,
+    /// The offset of an image in which nothing is left to hand over to these brokers, while these links are broken.
+    pub(super) handed_over_at: Option<(Offset, BTreeSet<BrokerId>, BTreeSet<Link>)>,
 }
 
 impl Liveness {

@@ -89,6 +89,11 @@ fn a_broker_is_impaired_only_if_the_others_are_better() {
     ];
     for (reports, expected) in cases {
         let mut cluster = cluster();
+        let everywhere = by_hand(
+            "all",
+            &[(0, &[1, 2, 3, 4]), (1, &[2, 1, 3, 4]), (2, &[4, 1, 2, 3])],
+        );
+        cluster.create_one(everywhere).expect("created");
         cluster.report_health(5_000, &reports);
         assert_eq!(cluster.impaired(), Vec::from_iter(expected), "{reports:?}");
     }
@@ -132,6 +137,43 @@ fn a_lone_leader_hands_over_only_to_an_eligible_replica() {
     cluster.report_health(5_000, &[(3, misses(&[2])), (4, misses(&[2]))]);
     assert_eq!(cluster.shape("t", 0), (Some(4), vec![4], vec![2]));
     assert_eq!(cluster.shape("risky", 0), (Some(2), vec![2], vec![]));
+}
+
+/// Breaks in production: one broken link loses the records of `acks=1` of several seconds, although the third replica has them.
+#[test]
+fn a_follower_that_does_not_reach_its_leader_is_not_its_successor() {
+    let mut cluster = cluster();
+    cluster
+        .create_one(by_hand("u", &[(0, &[4, 2, 3])]))
+        .expect("created");
+    cluster.report_health(5_000, &[(2, misses(&[4]))]);
+    assert_eq!(cluster.impaired(), [(4, LinkBroken)]);
+    assert_eq!(cluster.shape("u", 0), (Some(3), vec![2, 3], vec![]));
+}
+
+#[test]
+fn a_demoted_leader_waits_for_a_successor_that_reaches_it() {
+    let mut cluster = cluster();
+    cluster.report_health(500, &[(3, misses(&[2]))]);
+    let demoted = cluster.alter(4, "", &[("ringlog.demoted.brokers", 0, Some("2"))]);
+    demoted.expect("set");
+    cluster.report_health(500, &[(3, misses(&[2]))]);
+    let leaders = |cluster: &Cluster| (cluster.shape("t", 0).0, cluster.shape("pair", 0).0);
+    assert_eq!(leaders(&cluster), (Some(4), Some(2)));
+    cluster.report_health(500, &[]);
+    assert_eq!(leaders(&cluster), (Some(4), Some(3)));
+}
+
+/// Breaks in production: a firewall rule is missing for a new replica, and a healthy leader loses all its partitions.
+#[test]
+fn a_link_for_which_no_producer_waits_impairs_nobody() {
+    let mut cluster = cluster();
+    cluster.set_isr("t", 0, &[2, 3]);
+    cluster.report_health(20_000, &[(4, misses(&[2]))]);
+    assert_eq!(cluster.impaired(), []);
+    cluster.set_isr("t", 0, &[2]);
+    cluster.report_health(1_000, &[(4, misses(&[2]))]);
+    assert_eq!(cluster.impaired().len(), 1);
 }
 
 /// Breaks in production: two leaders acknowledge `acks=1`.
