@@ -253,7 +253,7 @@ impl Authentication<'_> {
             };
         }
         let request: ApiVersionsRequest = message::decode_request(header.api_version, body)?;
-        let response = api_versions::respond(self.shard, &self.connection, &request, header.api_version);
+        let response = api_versions::respond(self.shard, self.connection, &request, header.api_version);
         if response.error_code == 0 {
             authenticator.handle_versions_answered();
         }
