@@ -53,6 +53,11 @@ def after(api):
     return lambda difference: any(earlier.api == api for earlier in difference.request.earlier)
 
 
+def is_of_member(difference):
+    """A test of a heartbeat: its sender has joined before, so it has an epoch for each broker."""
+    return callable(difference.request.fields["member_epoch"])
+
+
 def beside_an_error(difference):
     return any(structure.get("error_code", "NONE") != "NONE" for structure in difference.within)
 
@@ -141,7 +146,7 @@ ENTRIES = [
          ("ListOffsets", CODE, "UNSUPPORTED_VERSION", {"UNKNOWN_LEADER_EPOCH", "UNKNOWN_TOPIC_OR_PARTITION"}),
          ("IncrementalAlterConfigs", CODE, "INVALID_CONFIG", {"INVALID_REQUEST", "INVALID_TOPIC_EXCEPTION"}, sent("'config_operation': [23]")),
          (r"\w+GroupHeartbeat", CODE, "GROUP_MAX_SIZE_REACHED", {"UNKNOWN_MEMBER_ID", "INVALID_REGULAR_EXPRESSION"}),
-         ("StreamsGroupHeartbeat", CODE, "STREAMS_INVALID_TOPOLOGY", "TOPIC_AUTHORIZATION_FAILED"),
+         (r"\w+GroupHeartbeat", CODE, {"INVALID_REQUEST", "STREAMS_INVALID_TOPOLOGY"}, "TOPIC_AUTHORIZATION_FAILED"),
          ("Create(Topics|Partitions)|DeleteTopics|(Incremental)?AlterConfigs", CODE, "INVALID_REQUEST", is_denial),
          ("ElectLeaders", CODE, is_denial, "INVALID_REQUEST"),
          ("Create(Topics|Partitions)|DeleteTopics", "topics|results|responses", MISSING, having("error_code", "TOPIC_AUTHORIZATION_FAILED"),
@@ -151,6 +156,8 @@ ENTRIES = [
          ("AlterReplicaLogDirs", CODE, "LOG_DIR_NOT_FOUND", "UNKNOWN_TOPIC_OR_PARTITION"),
          ("DeleteTopics", CODE, "INVALID_REQUEST", "UNKNOWN_TOPIC_ID", twice("topics")),
          ("DeleteTopics", "responses", MISSING, having("error_code", "UNKNOWN_TOPIC_ID"), twice("topics")),
+         ("DeleteTopics", CODE, "INVALID_REQUEST", "UNKNOWN_TOPIC_OR_PARTITION", twice("topic_names")),
+         ("DeleteTopics", "responses", MISSING, having("error_code", "UNKNOWN_TOPIC_OR_PARTITION"), twice("topic_names")),
          ("JoinGroup", CODE, "GROUP_MAX_SIZE_REACHED", "INCONSISTENT_GROUP_PROTOCOL"),
          ("WriteTxnMarkers", CODE, "INVALID_PRODUCER_EPOCH", "TRANSACTION_COORDINATOR_FENCED", sent("'coordinator_epoch': -1")),
          ("(Read|Write)ShareGroupState", CODE, "INVALID_REQUEST", "UNKNOWN_TOPIC_OR_PARTITION"),
@@ -221,6 +228,12 @@ ENTRIES = [
           about("acquired_records", ".*'delivery_count': [2-9].*"), DIVERGES)),
     *row("ListGroups with the state `NotReady`",
          ("ListGroups", "groups", MISSING, having("protocol_type", "streams"), sent("'NotReady'"))),
+    *row("an acknowledgement of offsets beyond the delivered records",
+         ("ShareFetch|ShareAcknowledge", ".*error_code", "INVALID_RECORD_STATE", "INVALID_REQUEST", sent("'first_offset': 500"))),
+    *row("the assignment of a share group",
+         ("ShareGroupHeartbeat", "assignment.topic_partitions", MISSING, ANYTHING, after("DeleteGroups"), DIVERGES),
+         ("ShareGroupHeartbeat", "assignment", None, ANYTHING, is_of_member),
+         ("ShareGroupHeartbeat", "assignment", ANYTHING, None, is_of_member)),
     *row("the epoch of a share group",
          ("ShareGroup(Heartbeat|Describe)", r"[\w.]*epoch", ANYTHING, ANYTHING, lambda difference: difference.ringlog == difference.kafka + 1)),
     *row("DescribeShareGroupOffsets",
