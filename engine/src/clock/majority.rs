@@ -6,7 +6,7 @@ use std::time::Duration;
 use reactor::Instant;
 use types::{BrokerId, LeanSort, Timestamp};
 
-use super::sources::{origin_ms, time_at};
+use super::sources::{agree, origin_ms, time_at};
 use crate::planted::{self, Bug};
 
 /// The clock of a silent broker counts this long. A guess: many heartbeats.
@@ -37,7 +37,15 @@ impl BrokerClocks {
 
     /// The latest time that most of the known clocks have reached. `None` unless most registered brokers were heard: after a power cut,
     /// the first broker to start may be the one with the wrong clock.
-    pub fn majority(&self, now: Instant, registered: impl Iterator<Item = BrokerId>) -> Option<Timestamp> {
+    ///
+    /// Two clocks that differ have no majority. Then the one counts that agrees with `so_far`, the cluster's time until now. Without
+    /// that, the earlier one does, because it deletes nothing too soon.
+    pub fn majority(
+        &self,
+        now: Instant,
+        registered: impl Iterator<Item = BrokerId>,
+        so_far: Option<Timestamp>,
+    ) -> Option<Timestamp> {
         let (mut origins_ms, mut silent_count) = (Vec::new(), 0);
         for broker in registered {
             match self.0.get(&broker) {
@@ -49,8 +57,11 @@ impl BrokerClocks {
             return None;
         }
         origins_ms.lean_sort_by(i64::cmp);
-        let median_ms = origins_ms.get(origins_ms.len().checked_sub(1)? / 2)?;
-        Some(time_at(now, *median_ms))
+        let earlier = time_at(now, *origins_ms.get(origins_ms.len().checked_sub(1)? / 2)?);
+        let later = time_at(now, origins_ms[origins_ms.len() / 2]);
+        let has_fallen_behind =
+            so_far.is_some_and(|so_far| agree(later.0, so_far.0) && !agree(earlier.0, so_far.0));
+        Some(if has_fallen_behind { later } else { earlier })
     }
 }
 
@@ -67,11 +78,30 @@ mod tests {
                 clocks.heard(now, BrokerId(id), time.map(Timestamp));
             }
             let later = now + Duration::from_millis(1);
-            clocks.majority(later, (1..=3).map(BrokerId)).map(|time| time.0)
+            clocks
+                .majority(later, (1..=3).map(BrokerId), None)
+                .map(|time| time.0)
         };
         assert_eq!(of_three(&[Some(900)]), None);
         assert_eq!(of_three(&[Some(900), Some(50)]), Some(51));
         assert_eq!(of_three(&[Some(900), Some(0), Some(50)]), Some(51));
         assert_eq!(of_three(&[None, None, Some(50)]), Some(51));
+    }
+
+    /// Breaks in production: the wrong clock of one of two brokers stops retention on both, or deletes records on both.
+    #[test]
+    fn of_two_clocks_the_one_counts_that_has_not_jumped() {
+        const RIGHT: i64 = 1_700_000_000_000;
+        let of_two = |other: i64, so_far: Option<i64>| {
+            let (mut clocks, now) = (BrokerClocks::default(), Instant::default());
+            clocks.heard(now, BrokerId(1), Some(Timestamp(RIGHT)));
+            clocks.heard(now, BrokerId(2), Some(Timestamp(other)));
+            let time = clocks.majority(now, (1..=2).map(BrokerId), so_far.map(Timestamp));
+            time.map(|time| time.0 - RIGHT)
+        };
+        assert_eq!(of_two(RIGHT - 60_000, Some(RIGHT)), Some(0));
+        assert_eq!(of_two(RIGHT + 60_000, Some(RIGHT)), Some(0));
+        assert_eq!(of_two(RIGHT + 60_000, None), Some(0));
+        assert_eq!(of_two(RIGHT - 60_000, None), Some(-60_000));
     }
 }

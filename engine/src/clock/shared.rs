@@ -61,6 +61,11 @@ impl Clock {
         )
     }
 
+    /// The cluster's time so far, without a recent jump.
+    pub fn trusted(&self, now: Instant) -> Option<Timestamp> {
+        lock(&self.0.as_ref()?.sources).trusted(now)
+    }
+
     /// By how much the machine's clock is ahead of the majority. 0 while they agree.
     pub fn skew_ms(&self) -> i64 {
         self.0

@@ -78,6 +78,11 @@ impl Sources {
         Some((trusted_ms.min(majority_ms), trusted_ms.max(majority_ms)))
     }
 
+    /// `None` unless a majority has confirmed a time. A jump that does not count yet is left out, so that one right clock can undo it.
+    pub(super) fn trusted(&self, now: Instant) -> Option<Timestamp> {
+        Some(time_at(now, self.majority_ms.and(self.trusted_ms)?))
+    }
+
     /// The size of a jump that does not count yet.
     pub(super) fn jump_ms(&self) -> Option<i64> {
         Some(self.jump?.1.saturating_sub(self.trusted_ms?))
@@ -132,6 +137,7 @@ mod tests {
         for (second, all_ms) in [(0, RIGHT), (1, AHEAD), (2, RIGHT), (100, AHEAD), (3_699, AHEAD)] {
             assert_eq!(read(sources, second, all_ms, Some(all_ms)), (Some(RIGHT), None));
         }
+        assert_eq!(sources.trusted(Instant::default()), Some(Timestamp(RIGHT)));
         assert_eq!(read(sources, 3_700, AHEAD, Some(AHEAD)), (Some(AHEAD), None));
     }
 
