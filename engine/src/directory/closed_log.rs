@@ -37,39 +37,50 @@ pub fn is_remnant(dir: &Path) -> io::Result<bool> {
     Ok(is_disowned(dir)? || disk::read_dir(dir)?.is_empty())
 }
 
-/// Deletes partitions as [`crate::log::Log::delete`] does, with one sync of each data directory for all of them.
+/// Deletes partitions, with one fsync of each data directory for all of them. Their directories get names that no start takes for a
+/// partition, and are removed after `file.delete.delay.ms`. A directory that an operator has removed counts as deleted. If the disk is too
+/// full for the rename, the directory is removed at once. After any other error the next start sets that directory aside.
 pub async fn delete(dirs: Vec<PathBuf>, file_delete_delay_ms: i64) -> io::Result<()> {
-    let doomed = reactor::background(move || rename_all(&dirs)).await?;
+    if dirs.is_empty() {
+        return Ok(());
+    }
+    let (doomed, result) = reactor::background_disk(move || rename_all(&dirs)).await;
     for dir in doomed {
         remove_dir_later(dir, file_delete_delay_ms);
     }
-    Ok(())
+    result
 }
 
-fn rename_all(dirs: &[PathBuf]) -> io::Result<Vec<PathBuf>> {
-    let mut doomed = Vec::with_capacity(dirs.len());
-    let mut parents = Vec::new();
+/// Returns the new names, and the first error.
+fn rename_all(dirs: &[PathBuf]) -> (Vec<PathBuf>, io::Result<()>) {
+    let (mut doomed, mut parents, mut result) = (Vec::new(), Vec::new(), Ok(()));
     for dir in dirs {
-        let (Some(parent), Some(name)) = (dir.parent(), dir.file_name().and_then(|name| name.to_str()))
-        else {
-            continue;
-        };
-        if disk::is_case_alias(dir)? {
-            continue; // the directory belongs to another topic
-        }
-        let to = parent.join(aside_dir_name(name));
-        match disk::rename(dir, &to) {
-            Ok(()) => doomed.push(to),
+        match rename(dir) {
+            Ok(renamed) => doomed.extend(renamed),
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-            Err(error) if is_disk_full(&error) => remove_in_place(dir)?,
-            Err(error) => return Err(error),
+            Err(error) => result = result.and(Err(error)),
         }
-        if !parents.contains(&parent) {
-            parents.push(parent);
-        }
+        parents.extend(dir.parent().filter(|parent| !parents.contains(parent)));
     }
-    parents.into_iter().try_for_each(disk::sync_dir)?;
-    Ok(doomed)
+    (
+        doomed,
+        result.and(parents.into_iter().try_for_each(disk::sync_dir)),
+    )
+}
+
+/// `None`: nothing is left to remove.
+fn rename(dir: &Path) -> io::Result<Option<PathBuf>> {
+    let Some(name) = dir.file_name().and_then(|name| name.to_str()) else {
+        return Ok(None);
+    };
+    if disk::is_case_alias(dir)? {
+        return Ok(None); // the directory belongs to another topic
+    }
+    let to = dir.with_file_name(aside_dir_name(name));
+    match disk::rename(dir, &to) {
+        Err(error) if is_disk_full(&error) => remove_in_place(dir).map(|()| None),
+        renamed => renamed.map(|()| Some(to)),
+    }
 }
 
 #[cfg(test)]

@@ -313,6 +313,7 @@ fn release(shared: &Rc<Shared>, logs: &[Rc<LogInner>]) {
                 oldest = oldest.min(sequence);
                 true
             }
+            None if log.has_unsynced_close() => true,
             None => {
                 log.note_clean();
                 false

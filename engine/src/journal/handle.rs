@@ -148,6 +148,11 @@ impl Journal {
         may_roll
     }
 
+    /// Whether a checkpoint of many logs may use `syncfs`.
+    pub(crate) fn can_sync_all(&self) -> bool {
+        self.shared.file_system.can_sync_all()
+    }
+
     /// Registers a log with entries that its synced segments may lack. A checkpoint will sync them.
     pub(crate) fn note_dirty(&self, log: Weak<LogInner>) {
         self.shared.state.borrow_mut().dirty.push(log);

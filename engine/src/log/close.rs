@@ -1,13 +1,15 @@
 //! Closes a log cleanly, or deletes it.
 
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use reactor::{File, OpenMode, disk};
+use types::Offset;
 use uuid::Uuid;
 
-use super::fault::{DiskFault, FaultScope, is_disk_full};
+use super::fault::{DiskFault, FaultScope};
 use super::file_name::{FileKind, PARTITION_METADATA};
 use super::handle::Log;
 use super::partition_metadata;
@@ -16,18 +18,12 @@ use super::state::State;
 use super::synced_segments;
 use super::tail_cache::TailCache;
 use super::trash;
+use crate::directory::closed_log;
 
 /// Suffix of a partition directory that is being deleted.
 pub const DELETE_DIR_SUFFIX: &str = "-delete";
 /// Longest file name that file systems accept, in bytes.
 const NAME_MAX: usize = 255;
-
-/// The directory of a deleted partition.
-enum Doomed {
-    Renamed(PathBuf),
-    /// The disk has no space for another name.
-    InPlace(PathBuf),
-}
 
 impl Log {
     /// Syncs the log and writes its indexes, producer snapshot and leader epochs, so that the next start need not read
@@ -49,6 +45,27 @@ impl Log {
         Ok(())
     }
 
+    /// Writes the files of a close, and leaves their fsyncs to the journal's next checkpoint, which needs two for all logs. If the log is
+    /// unchanged after that, [`Log::close`] has nothing to write. Otherwise, and after any error here, it does all the work itself.
+    #[reactor::boxed(?Send)]
+    pub async fn prepare_close(&self) {
+        self.wait_until(|state| !state.flush.is_in_checkpoint()).await;
+        if self.inner.syncs_alone() {
+            return;
+        }
+        let mut state = self.inner.state.borrow_mut();
+        let is_batched = state
+            .journal
+            .as_ref()
+            .is_some_and(|port| port.journal.can_sync_all());
+        if is_batched && state.is_in_service() && !state.flush.is_running() && state.write_derived().is_ok() {
+            state.flush.require_epoch_file();
+            let extent = state.extent();
+            state.follow_ups.is_newly_dirty |= state.flush.note_close_prepared(extent);
+            self.inner.tell_journal(&mut state);
+        }
+    }
+
     /// Writes the derived files and syncs everything. Returns `false` if the log was truncated meanwhile.
     async fn sync_whole(&self) -> Result<bool, DiskFault> {
         let spares = self.inner.state.borrow_mut().end_all_reuse();
@@ -61,6 +78,9 @@ impl Log {
         let truncations = {
             let mut state = self.inner.state.borrow_mut();
             state.check_online()?;
+            if state.flush.is_close_synced(state.extent()) {
+                return Ok(true);
+            }
             if let Err(error) = state.write_derived() {
                 // Unless the disk failed, the journal still has the records that the segments lack. The log stays
                 // online, but this is not a clean stop.
@@ -76,55 +96,22 @@ impl Log {
         Ok(self.inner.state.borrow().flush.truncations() == truncations)
     }
 
-    /// Deletes the partition. Its directory gets a name that no start takes for a partition, and is removed after
-    /// `file.delete.delay.ms`. If an operator has already removed the directory, the partition counts as deleted. If
-    /// the disk is too full for the rename, the directory is removed at once. If the rename fails for another reason, the log
-    /// is closed all the same, and the next start sets the directory aside.
+    /// Closes the log without an fsync, and deletes its directory as [`closed_log::delete`] does.
     #[reactor::boxed(?Send)]
-    pub async fn delete(self) -> Result<(), DiskFault> {
-        self.doom().await;
-        let (renamed, parent, delay_ms) = {
-            let mut state = self.inner.state.borrow_mut();
-            let dir = state.dir.clone();
-            let parent = dir.parent().unwrap_or(Path::new(".")).to_owned();
-            let doomed = parent.join(aside_dir_name(&state.partition));
-            let renamed = match disk::rename(&dir, &doomed) {
-                Ok(()) => Ok(Some(Doomed::Renamed(doomed))),
-                Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-                Err(error) if is_disk_full(&error) => Ok(Some(Doomed::InPlace(dir))),
-                Err(error) => Err(state.refuse("delete partition", error)),
-            };
-            state.release("deleted");
-            (renamed, parent, state.config.file_delete_delay_ms)
-        };
-        self.inner.synced.notify_waiters();
-        let synced = match renamed? {
-            None => return Ok(()),
-            Some(Doomed::Renamed(doomed)) => {
-                let synced = reactor::background(move || disk::sync_dir(&parent)).await;
-                remove_dir_later(doomed, delay_ms);
-                synced
-            }
-            Some(Doomed::InPlace(dir)) => {
-                reactor::background(move || remove_in_place(&dir).and_then(|()| disk::sync_dir(&parent)))
-                    .await
-            }
-        };
-        synced.map_err(|error| self.inner.state.borrow_mut().refuse("sync data directory", error))
+    pub async fn delete(self) -> io::Result<()> {
+        let (dir, delay_ms) = (self.dir(), self.config().file_delete_delay_ms);
+        self.abandon().await;
+        closed_log::delete(vec![dir], delay_ms).await
     }
 
-    /// Like [`Log::delete`], but leaves the partition's directory as it is. For a log whose disk has failed.
+    /// Closes the log without an fsync, and leaves its directory as it is. The journal no longer keeps its records.
     #[reactor::boxed(?Send)]
     pub async fn abandon(self) {
-        self.doom().await;
-        self.inner.state.borrow_mut().release("deleted");
-        self.inner.synced.notify_waiters();
-    }
-
-    async fn doom(&self) {
         self.inner.state.borrow_mut().is_doomed = true;
         self.inner.synced.notify_waiters(); // a truncation stops waiting for the journal
         self.wait_idle().await;
+        self.inner.state.borrow_mut().release("deleted");
+        self.inner.synced.notify_waiters();
     }
 
     /// Waits until nobody else writes to the active segment's file. A sync that waits for free space does not count: it
@@ -154,6 +141,11 @@ impl Log {
 }
 
 impl State {
+    /// The offsets of the active segment. The derived files of a close are valid until they change.
+    fn extent(&self) -> Range<Offset> {
+        self.active.segment.base_offset..self.end_offset
+    }
+
     /// Writes the active segment's indexes and the producer snapshot.
     fn write_derived(&mut self) -> io::Result<()> {
         self.settle()?;

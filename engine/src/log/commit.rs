@@ -524,6 +524,11 @@ impl Inner {
         self.state.borrow().flush.oldest_sequence()
     }
 
+    /// Whether [`Log::prepare_close`] has left files for the next checkpoint.
+    pub(crate) fn has_unsynced_close(&self) -> bool {
+        self.state.borrow().flush.has_unsynced_close()
+    }
+
     pub(crate) fn note_clean(&self) {
         self.state.borrow_mut().flush.note_clean();
     }

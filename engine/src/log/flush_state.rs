@@ -1,6 +1,7 @@
 //! Tracks the data of a log that is not on the disk yet, and the work of the next sync. [`super::commit`] uses this
 //! state, which does no I/O and reads no clock.
 
+use std::ops::Range;
 use std::path::PathBuf;
 
 use reactor::File;
@@ -64,6 +65,8 @@ pub(crate) struct FlushState {
     is_directory_syncing: bool,
     /// A caller asked for the directory or the epochs, and the running sync does not include them.
     is_asked_again: bool,
+    /// The offsets of the active segment when the derived files of a close were written.
+    close_prepared: Option<Range<Offset>>,
 }
 
 /// A segment closed since the last sync, and the files derived from it.
@@ -150,6 +153,21 @@ impl FlushState {
     pub(crate) fn note_receipt(&mut self, sequence: u64, end_offset: Offset) -> bool {
         self.receipted = (end_offset, sequence);
         self.note_entry(sequence)
+    }
+
+    /// Returns whether the journal must add this log to its list.
+    pub(crate) fn note_close_prepared(&mut self, active: Range<Offset>) -> bool {
+        self.close_prepared = Some(active);
+        !std::mem::replace(&mut self.is_known_dirty, true)
+    }
+
+    pub(crate) fn has_unsynced_close(&self) -> bool {
+        self.close_prepared.is_some() && !self.derived.is_empty()
+    }
+
+    /// Whether the disk has all files of a close, for an active segment with these offsets.
+    pub(crate) fn is_close_synced(&self, active: Range<Offset>) -> bool {
+        self.is_clean(active.end) && self.close_prepared == Some(active)
     }
 
     pub(crate) fn note_clean(&mut self) {

@@ -1,6 +1,7 @@
 //! Logs with a journal: acknowledged records come back, whatever the segment files have.
 
 mod alone;
+mod closing;
 mod deletion;
 mod full_disk;
 mod growth;
