@@ -299,6 +299,13 @@ types::planted_bugs! {
         /// With an external store, a broker replaces a controller that only it cannot reach.
         CampaignsAlone,
     }
+
+    /// The scenario `leader-changes` of clusters is a schedule for these.
+    OF_LEADER_CHANGES {
+        /// An elected follower leads at once, although the old leader has records of `acks=1` that it lacks.
+        TailNotTransferred,
+    }
+
     /// The scenario `blind-broker` of clusters is a schedule for these.
     OF_BLIND_BROKER {
         /// A broker keeps a partition although it never learns that it is the leader.

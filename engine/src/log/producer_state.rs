@@ -314,6 +314,11 @@ impl ProducerStates {
         entry.is_some_and(|entry| entry.epoch == epoch && entry.current_transaction_start.is_some())
     }
 
+    /// The offset at which the oldest open transaction begins.
+    pub fn first_open_transaction(&self) -> Option<Offset> {
+        self.open_transactions.keys().next().copied()
+    }
+
     pub fn has_open_transactions(&self) -> bool {
         !self.open_transactions.is_empty()
     }

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use reactor::{File, OpenMode, disk};
 
+use super::fault::DiskFault;
 use super::handle::Log;
 use super::state::State;
 use super::truncate::TruncateError;
@@ -19,7 +20,8 @@ const PREFIX: &str = "ringlog-purged-";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Purge {
-    /// All purged records were below this offset, also those of earlier purges.
+    /// All purged records were below this offset, also those of earlier purges. In a copy that is under way, it lies beyond the end of
+    /// the log: the copy has no value that a tombstone below this offset deletes.
     pub below: Offset,
     /// A random number. A follower with its leader's id has begun its copy after the purge. The offset cannot show that: a marker
     /// stays as long as its transaction has records, so a later purge may remove an earlier record.
@@ -75,15 +77,60 @@ impl Log {
     #[reactor::boxed(?Send)]
     pub async fn start_over_after(&self, purge: Purge, start: Offset) -> Result<Offset, TruncateError> {
         let end = self.start_over(start).await?;
-        let dir = self.dir();
-        let stored = reactor::background(move || purge.store(&dir)).await;
-        let mut state = self.inner.state.borrow_mut();
-        // The caller must write its checkpoint in any case. Without the purge, the next response starts the log over again.
-        match stored {
-            Ok(()) => state.replace_purge(purge),
-            Err(error) => drop(state.refuse("store purge", error)),
-        }
+        // The caller must write its checkpoint in any case.
+        let _repeated_after_a_failure = self.store_purge(purge).await;
         Ok(end)
+    }
+
+    /// Keeps a copy whose leader has another purge. That may have removed the marker of a transaction that is open here, so the log is
+    /// truncated before it. If this opens other transactions, the next response starts the log over.
+    #[reactor::boxed(?Send)]
+    pub async fn continue_after(&self, mut purge: Purge) -> Result<Offset, TruncateError> {
+        let first_open = self.inner.state.borrow().producers.first_open_transaction();
+        let is_new = self.last_purge().is_none_or(|own| own.id != purge.id);
+        if let Some(first_open) = first_open.filter(|_| is_new) {
+            self.truncate(first_open.max(self.local_start_offset())).await?;
+            if self.has_open_transactions() {
+                purge.below = self.end_offset();
+            }
+        }
+        // The caller must write its checkpoint in any case.
+        let _repeated_after_a_failure = self.store_purge(purge).await;
+        Ok(self.end_offset())
+    }
+
+    /// [`Log::truncate`] for a log that has diverged. The compaction of the truncated records says nothing about those that replace them.
+    #[reactor::boxed(?Send)]
+    pub async fn truncate_diverged(&self, to: Offset) -> Result<Offset, TruncateError> {
+        let is_truncated = |own: &Purge| to < own.below && own.below <= self.end_offset();
+        if let Some(own) = self.last_purge().filter(is_truncated) {
+            self.store_purge(Purge { below: to, ..own }).await?;
+        }
+        self.truncate(to).await
+    }
+
+    /// After a failure, the leader's next response has the same purge again. The earlier files must be gone before the next append:
+    /// after a crash, their higher offset would vouch for records that it does not cover.
+    async fn store_purge(&self, purge: Purge) -> Result<(), DiskFault> {
+        let (dir, earlier) = (
+            self.dir(),
+            self.inner.state.borrow().integrity.notes.purges.clone(),
+        );
+        let stored = reactor::background(move || {
+            purge.store(&dir)?;
+            for earlier in earlier.into_iter().filter(|earlier| *earlier != purge) {
+                match disk::remove_file(&earlier.path(&dir)) {
+                    Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+                    Ok(()) | Err(_) => {}
+                }
+            }
+            disk::sync_dir(&dir)
+        })
+        .await;
+        let mut state = self.inner.state.borrow_mut();
+        stored.map_err(|error| state.refuse("store purge", error))?;
+        state.integrity.notes.purges = vec![purge];
+        Ok(())
     }
 }
 
@@ -98,7 +145,7 @@ impl State {
         })
     }
 
-    /// Call it after [`Purge::store`].
+    /// Call it after [`Purge::store`], for a compaction of this log. Its offset is not below those of earlier purges.
     pub(super) fn replace_purge(&mut self, purge: Purge) {
         for earlier in std::mem::replace(&mut self.integrity.notes.purges, vec![purge]) {
             if earlier != purge {

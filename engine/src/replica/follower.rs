@@ -6,6 +6,7 @@
 //!                        StartOverAt(x)  our whole log lies before the leader's log start
 //!                        StartOverWith   our log is empty, and starts inside the leader's first batch
 //!                        StartOverAfter  the leader has purged tombstones or markers that we lack
+//!                        ContinueAfter   the leader has purged only records that our copy does not need
 //!                        StartAtTieredEnd  the bucket has records that we need not or cannot copy
 //!                        Commit          we were the leader, and our last records are not yet on our disk
 //!           --error-----> Paused until
@@ -18,7 +19,8 @@
 //! | records, but our log has more records after the fetch offset, not yet on our disk | sync them, fetch again from the new end | the leader may lack these records, and only a fetch from our log end shows it; appending behind them would make the logs diverge |
 //! | records, but our log ends before the fetch offset | fetch again from the log end | the closed log has lost records; appending would leave a hole |
 //! | records of an earlier epoch than our latest, or after a gap, and our latest epoch has no record | remove that epoch, fetch again | all records stay |
-//! | records, and a purge beyond our log end that is not the one after which our copy began | start an empty log at the leader's log start | we lack committed records, so we are not in sync; the leader has all of them |
+//! | records, and a purge of offsets that were compacted when our copy began | truncate our open transactions, adopt the purge, fetch again | we have no value that a purged tombstone deletes, and no transaction that waits for a purged marker |
+//! | records, and any other purge beyond our log end | start an empty log at the leader's log start | we lack committed records, so we are not in sync; the leader has all of them |
 //! | a diverging epoch (KIP-595) | truncate to the lower of both ends of that epoch, fetch again | both logs are equal within an epoch, up to the lower end; the leader has all committed records |
 //! | out of range, the leader's log starts after our log end | start an empty log at the leader's log start | the leader has deleted the records before |
 //! | a batch that begins before our empty log, because DeleteRecords ended inside it | start the log at that batch, append it, adopt the leader's log start | our log had no record |
@@ -161,6 +163,8 @@ pub struct FetchedPartition {
     pub tiered: Option<Tiered>,
     /// The leader's last purge, if it reaches beyond the fetch offset.
     pub purge: Option<Purge>,
+    /// With a purge: the leader's log has no record that a record below this offset replaces.
+    pub cleaned: Offset,
 }
 
 /// The state of the leader's log in tiered storage.
@@ -192,6 +196,8 @@ pub enum FollowerAction {
         purge: Purge,
         start: Offset,
     },
+    /// Keep the copy, and remember this purge instead of the present one.
+    ContinueAfter(Purge),
     /// Replace the log by one that ends at the tiered end, with the producers and the epochs that the bucket has there.
     StartAtTieredEnd,
     /// Sync the log, and ignore the response.
@@ -270,16 +276,10 @@ impl Follower {
                 None if !self.avoids_bucket && may_skip_to_tiered_end(fetched, log) => {
                     Some(FollowerAction::StartAtTieredEnd)
                 }
-                None if has_missed_purge(fetched, log) => {
-                    let start = fetched.log_start;
-                    fetched
-                        .purge
-                        .map(|purge| FollowerAction::StartOverAfter { purge, start })
-                }
-                None if has_epoch_to_remove(fetched, log) => {
-                    Some(FollowerAction::TruncateTo(log.end_offset()))
-                }
-                None => Some(append(fetched, log)),
+                None => follow_purge(fetched, log).or_else(|| match has_epoch_to_remove(fetched, log) {
+                    true => Some(FollowerAction::TruncateTo(log.end_offset())),
+                    false => Some(append(fetched, log)),
+                }),
                 // Our empty log has named an epoch that the leader lacks: remove the epoch.
                 Some(diverging)
                     if common_end(diverging, log) >= log.end_offset()
@@ -379,9 +379,34 @@ fn may_skip_to_tiered_end(fetched: &FetchedPartition, log: &impl FollowerLog) ->
     fetched.tiered.is_some_and(is_ahead) && log.start_offset() == log.end_offset()
 }
 
-/// This also holds for an empty log, which must remember the purge before its first append.
-fn has_missed_purge(fetched: &FetchedPartition, log: &impl FollowerLog) -> bool {
-    fetched.purge.is_some() && fetched.purge != log.last_purge() && !planted::is(Bug::PurgeIgnored)
+/// `None`: the records can be appended. An empty log, too, must remember the leader's purge before its first append.
+///
+/// Each replica purges by itself, so the next leader has another purge. A copy therefore stores the offset below which its sources were
+/// compacted, which is usually far beyond every purge. It needs no tombstone below that offset.
+fn follow_purge(fetched: &FetchedPartition, log: &impl FollowerLog) -> Option<FollowerAction> {
+    let Some(purge) = fetched.purge.filter(|_| !planted::is(Bug::PurgeIgnored)) else {
+        // This leader may still have values that an earlier one had removed, so the copy needs all further tombstones.
+        let below = log.end_offset();
+        let is_behind = fetched.first_batch.is_some() && below < fetched.high_watermark;
+        let own = is_behind
+            .then(|| log.last_purge())?
+            .filter(|own| own.below > below)?;
+        return Some(FollowerAction::ContinueAfter(Purge { below, ..own }));
+    };
+    let below = purge.below.max(fetched.cleaned);
+    match log.last_purge() {
+        // A mirror that is being copied anew names its purge to every follower. It discards only the logs that began before it.
+        Some(own) if own.below >= purge.below && log.end_offset() >= fetched.high_watermark => None,
+        Some(own) if own.below > purge.below || own == purge => {
+            let below = below.min(own.below);
+            let next = Purge { below, ..purge };
+            (next != own).then_some(FollowerAction::ContinueAfter(next))
+        }
+        Some(_) | None => Some(FollowerAction::StartOverAfter {
+            purge: Purge { below, ..purge },
+            start: fetched.log_start,
+        }),
+    }
 }
 
 /// Whether the latest epoch has no record, and the leader's first batch can neither continue nor replace it.
@@ -455,6 +480,7 @@ mod tests {
         durable: i64,
         end: i64,
         epochs: EpochCache,
+        purge: Option<Purge>,
     }
 
     impl FollowerLog for TestLog {
@@ -479,6 +505,9 @@ mod tests {
         fn end_of_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)> {
             self.epochs.end_offset_of(epoch, Offset(self.end))
         }
+        fn last_purge(&self) -> Option<Purge> {
+            self.purge
+        }
     }
 
     fn test_log(start: i64, end: i64, epochs: &[(i32, i64)]) -> TestLog {
@@ -492,6 +521,7 @@ mod tests {
             durable: end,
             end,
             epochs: cache,
+            purge: None,
         }
     }
 
@@ -504,6 +534,7 @@ mod tests {
             first_batch: None,
             tiered: None,
             purge: None,
+            cleaned: Offset(0),
         }
     }
 
@@ -513,6 +544,78 @@ mod tests {
             is_copy_disabled: false,
         });
         FetchedPartition { tiered, ..fetched }
+    }
+
+    /// Breaks in production: each change of the leader makes a large copy begin again, or a copy keeps a deleted key.
+    #[test]
+    fn a_copy_continues_after_any_purge_of_offsets_that_were_compacted_when_it_began() {
+        let purge = |(below, id)| Purge {
+            below: Offset(below),
+            id,
+        };
+        let action = |own: Option<(i64, u64)>, theirs: Option<(i64, u64)>, cleaned| {
+            let log = TestLog {
+                purge: own.map(purge),
+                ..test_log(0, 3, &[(1, 0)])
+            };
+            let fetched = FetchedPartition {
+                high_watermark: Offset(100),
+                first_batch: Some((Offset(3), LeaderEpoch(1))),
+                purge: theirs.map(purge),
+                cleaned: Offset(cleaned),
+                ..answer()
+            };
+            after(&log, &fetched)
+                .0
+                .filter(|action| !matches!(action, FollowerAction::Append { .. }))
+        };
+        let continues = |with| Some(FollowerAction::ContinueAfter(purge(with)));
+        let starts_over = |with| {
+            Some(FollowerAction::StartOverAfter {
+                purge: purge(with),
+                start: Offset(0),
+            })
+        };
+        assert_eq!(action(None, Some((10, 1)), 90), starts_over((90, 1)));
+        assert_eq!(action(Some((90, 1)), Some((10, 1)), 95), None);
+        // Another leader, which has purged more and compacted less.
+        assert_eq!(action(Some((90, 1)), Some((20, 2)), 80), continues((80, 2)));
+        assert_eq!(action(Some((80, 2)), Some((85, 1)), 95), starts_over((95, 1)));
+        // A leader that has purged nothing may still have deleted values.
+        assert_eq!(action(Some((90, 1)), None, 0), continues((3, 1)));
+        assert_eq!(action(Some((3, 1)), None, 0), None);
+        assert_eq!(action(Some((3, 1)), Some((10, 1)), 90), starts_over((90, 1)));
+        // A leader of 0.5.0 does not say how far it has compacted.
+        assert_eq!(action(Some((10, 1)), Some((10, 1)), 0), None);
+        assert_eq!(action(Some((10, 1)), Some((10, 2)), 0), starts_over((10, 2)));
+    }
+
+    /// Breaks in production: a follower that misses the moment at which its mirror is empty keeps the keys of the old copy.
+    #[test]
+    fn a_new_copy_of_a_mirror_discards_older_logs_although_they_lack_no_committed_record() {
+        let purge = |below, id| Purge {
+            below: Offset(below),
+            id,
+        };
+        let fetched = FetchedPartition {
+            high_watermark: Offset(0),
+            first_batch: Some((Offset(3), LeaderEpoch(1))),
+            purge: Some(purge(8, 1)),
+            ..answer()
+        };
+        let starts_over = |purge| {
+            let log = TestLog {
+                purge,
+                ..test_log(0, 3, &[(1, 0)])
+            };
+            matches!(
+                after(&log, &fetched).0,
+                Some(FollowerAction::StartOverAfter { .. })
+            )
+        };
+        // The last one has begun with the new copy, and the leader has purged tombstones since.
+        let own = [None, Some(purge(7, 2)), Some(purge(8, 1)), Some(purge(8, 2))];
+        assert_eq!(own.map(starts_over), [true, true, false, false]);
     }
 
     /// Breaks in production: a reassignment copies all that the bucket has, or waits for a bucket that it does not need.

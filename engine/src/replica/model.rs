@@ -388,6 +388,7 @@ impl World {
             first_batch: records.first().map(|record| (asked.offset, record.epoch)),
             tiered: None,
             purge: None,
+            cleaned: Offset(0),
         };
         follower.handle_fetched(now, &fetched, &broker.log);
         match follower.poll_action() {
@@ -402,7 +403,9 @@ impl World {
                 broker.high_watermark = broker.high_watermark.min(to.0);
             }
             Some(FollowerAction::StartOverWith { .. }) => unreachable!("each batch has one record"),
-            Some(FollowerAction::StartOverAfter { .. }) => unreachable!("the model has no compaction"),
+            Some(FollowerAction::StartOverAfter { .. } | FollowerAction::ContinueAfter(_)) => {
+                unreachable!("the model has no compaction")
+            }
             Some(FollowerAction::StartAtTieredEnd) => unreachable!("the model has no bucket"),
             Some(FollowerAction::Commit) => broker.log.durable = broker.log.records.len(),
             None => return,

@@ -7,7 +7,7 @@ use engine::batch::{
 };
 use engine::log::{
     AbortedTransaction, AppendContext, AppendError, Appended, CleanupPolicy, Log, LogConfig, OpenState,
-    ScrubRules,
+    Purge, ScrubRules,
 };
 use engine::planted::{Bug, assert_fails_with};
 use types::{Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
@@ -755,5 +755,37 @@ fn no_last_value_is_lost_and_none_comes_back() {
             }
             log.close().await.unwrap();
         }
+    });
+}
+
+/// Breaks in production: a copy waits for a marker that its new leader has purged, and its consumers never pass that transaction.
+#[test]
+fn a_copy_that_continues_after_another_purge_has_no_open_transaction() {
+    run(async {
+        let fixture = Fixture::new();
+        let log = fixture.open(compacted()).await;
+        let purge = |below, id| Purge {
+            below: Offset(below),
+            id,
+        };
+        let (mut first, mut second) = (Writer::new(1), Writer::new(2));
+        first.write(&log, &[("a", Some("1"))]).await;
+        first.end(&log, ControlRecordType::Commit).await;
+        first.write(&log, &[("a", Some("2"))]).await;
+        assert_eq!(log.continue_after(purge(90, 1)).await.unwrap(), Offset(2));
+        assert_eq!(log.last_purge(), Some(purge(90, 1)));
+
+        // The truncation of the second transaction removes the marker of the first, so the copy must begin again.
+        first.sequence -= 1;
+        first.write(&log, &[("a", Some("2"))]).await;
+        second.write(&log, &[("b", Some("1"))]).await;
+        first.end(&log, ControlRecordType::Commit).await;
+        assert_eq!(log.continue_after(purge(80, 1)).await.unwrap(), Offset(5));
+        assert_eq!(log.continue_after(purge(80, 2)).await.unwrap(), Offset(3));
+        assert_eq!(log.last_purge(), Some(purge(3, 2)));
+
+        log.truncate_diverged(Offset(2)).await.unwrap();
+        assert_eq!(log.last_purge(), Some(purge(2, 2)));
+        log.close().await.unwrap();
     });
 }

@@ -6,7 +6,7 @@ use bytes::{Bytes, BytesMut};
 use uuid::Uuid;
 
 use super::replica_request::REPLICA_FETCH_VERSION;
-use super::response::{EpochEndOffset, GROWTH_TAG, PURGE_TAG, REMOTE_TIER_TAG};
+use super::response::{CLEANED_TAG, EpochEndOffset, GROWTH_TAG, PURGE_TAG, REMOTE_TIER_TAG};
 use crate::frame::without_frame;
 use crate::shape::ShapeError;
 use crate::wire::{Encoding, Reader, Tag, WireError};
@@ -34,7 +34,7 @@ pub struct ReplicaFetchedPartition {
     /// See [`super::FetchPartitionResponse::growth_bytes`].
     pub growth_bytes: u32,
     /// See [`super::FetchPartitionResponse::purge`].
-    pub purge: Option<(i64, u64)>,
+    pub purge: Option<(i64, u64, i64)>,
     /// Whole batches. Long ones share the frame's memory.
     pub records: BytesMut,
 }
@@ -127,7 +127,11 @@ fn read_partition(
             return Ok(Tag::Known);
         }
         if tag == PURGE_TAG {
-            partition.purge = Some((reader.i64()?, reader.i64()?.cast_unsigned()));
+            partition.purge = Some((reader.i64()?, reader.i64()?.cast_unsigned(), 0));
+            return Ok(Tag::Known);
+        }
+        if let (CLEANED_TAG, Some((.., cleaned))) = (tag, &mut partition.purge) {
+            *cleaned = reader.i64()?;
             return Ok(Tag::Known);
         }
         if tag != 0 {
@@ -179,7 +183,7 @@ mod tests {
                             }),
                             remote_tier: Some(Bytes::from_static(b"tier")),
                             growth_bytes: 70_000,
-                            purge: Some(Box::new((9, u64::MAX))),
+                            purge: Some(Box::new((9, u64::MAX, 12))),
                             ..FetchPartitionResponse::failed(4, ErrorCode::None)
                         },
                         partition(5, &LONG),
@@ -222,7 +226,7 @@ mod tests {
         );
         assert_eq!(response.partitions[2].remote_tier.as_deref(), Some(&b"tier"[..]));
         assert_eq!(response.partitions[2].growth_bytes, 70_000);
-        assert_eq!(response.partitions[2].purge, Some((9, u64::MAX)));
+        assert_eq!(response.partitions[2].purge, Some((9, u64::MAX, 12)));
         assert_eq!(response.partitions[4].error, ErrorCode::NotLeaderOrFollower);
         assert_eq!(response.partitions[3].topic_id, Uuid::from_u128(2));
     }

@@ -21,6 +21,8 @@ pub(super) const REMOTE_TIER_TAG: u32 = 10_200;
 pub(super) const GROWTH_TAG: u32 = 10_201;
 /// The tag of [`FetchPartitionResponse::purge`].
 pub(super) const PURGE_TAG: u32 = 10_202;
+/// The tag of the third number of that field, which 0.5.0 does not know.
+pub(super) const CLEANED_TAG: u32 = 10_203;
 
 #[derive(Debug, Clone)]
 pub struct FetchResponse {
@@ -60,9 +62,9 @@ pub struct FetchPartitionResponse {
     /// For a replica that the balancer adds: so many bytes of the records make up for the growth of the leader's log, and do not
     /// count for its rate. Only ringlog knows this field.
     pub growth_bytes: u32,
-    /// For a follower that may have missed tombstones or markers: the offset below which compaction has removed some, and the id of
-    /// that compaction. Only ringlog knows this field. It is boxed, because it is rare.
-    pub purge: Option<Box<(i64, u64)>>,
+    /// For a follower that may have missed tombstones or markers: the offset below which compaction has removed some, the id of
+    /// that compaction, and the offset below which the log is compacted. Only ringlog knows this field. It is boxed, because it is rare.
+    pub purge: Option<Box<(i64, u64, i64)>>,
     /// `None` is written as null: what Kafka answers to read-uncommitted fetches.
     pub aborted_transactions: Option<Vec<AbortedTransaction>>,
     /// -1 = read from this broker.
@@ -211,8 +213,9 @@ impl FetchPartitionResponse {
         if self.growth_bytes > 0 {
             fields.push((GROWTH_TAG, self.growth_bytes.to_be_bytes().to_vec()));
         }
-        if let Some((below, id)) = self.purge.as_deref() {
+        if let Some((below, id, cleaned)) = self.purge.as_deref() {
             fields.push((PURGE_TAG, [below.to_be_bytes(), id.to_be_bytes()].concat()));
+            fields.push((CLEANED_TAG, cleaned.to_be_bytes().to_vec()));
         }
         fields
     }

@@ -45,7 +45,7 @@ pub struct PartitionRead {
     /// For a follower: see [`net::fetch::FetchPartitionResponse::growth_bytes`].
     pub growth_bytes: u32,
     /// For a follower: see [`net::fetch::FetchPartitionResponse::purge`].
-    pub purge: Option<Box<(i64, u64)>>,
+    pub purge: Option<Box<(i64, u64, i64)>>,
     /// For read_committed: aborted transactions that may have records in `records`.
     pub aborted: Vec<AbortedTransaction>,
     /// The replica from which the client should read instead (KIP-392).

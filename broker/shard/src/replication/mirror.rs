@@ -131,7 +131,7 @@ pub async fn copy_anew(
         .last_purge()
         .map_or(Offset::ZERO, |purge| purge.below);
     let purge = Purge {
-        below: partition.log.end_offset().next().max(earlier),
+        below: partition.log.end_offset().max(earlier).next(),
         id: reactor::random_u64(),
     };
     truncate_leader(
@@ -164,6 +164,7 @@ pub async fn truncate_leader(
     let (end, last_epoch) = (log.end_offset(), partition.last_record_epoch());
     let (removed_from, new_end) = match change {
         Change::TruncateTo(to) => (to, to),
+        Change::ContinueAfter(_) => (end, end),
         Change::StartOverAt(start) | Change::AfterPurge { start, .. } => (Offset::ZERO, start),
         Change::AtTieredEnd { part, .. } => (Offset::ZERO, part.end),
     };
