@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use engine::planted::{self, Bug};
 
-use super::decider::{Controller, Decision};
+use super::decider::{Context, Controller, Decision};
 use super::elections::{self, Candidates, ElectionConfigs, Found};
 use super::error::ApiError;
 use super::producer_ids::check_broker_epoch;
@@ -17,11 +17,13 @@ use types::{BrokerId, ErrorCode, LeanCollect};
 impl Controller {
     pub(super) fn alter_partition(
         &self,
+        context: &mut Context<'_>,
         request: AlterPartition,
         image: &ClusterImage,
     ) -> Result<Decision, ApiError> {
         let leader = check_broker_epoch(request.broker_id, request.broker_epoch, image)?.id;
         self.with_election_configs(image, |mut configs| {
+            configs.broken_links = context.broken_links();
             let mut records = Vec::new();
             let mut results = Vec::with_capacity(request.partitions.len());
             let mut seen = BTreeSet::new();

@@ -1,5 +1,6 @@
 //! The decider: takes a request and the image, returns a response and records.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use super::features::{
     GROUP_VERSION_FEATURE, METADATA_VERSION_FEATURE, SHARE_VERSION_FEATURE, STREAMS_VERSION_FEATURE,
     TRANSACTION_VERSION_FEATURE,
 };
+use super::impairments::Link;
 use super::internal_topics::InternalTopic;
 use super::liveness::Liveness;
 use super::mirrors;
@@ -71,6 +73,10 @@ pub struct Context<'a> {
 impl Context<'_> {
     pub(super) fn new_id(&mut self) -> Uuid {
         UuidText::new_id(self.random)
+    }
+
+    pub(super) fn broken_links(&mut self) -> BTreeSet<Link> {
+        self.liveness.impairments().reported_links()
     }
 }
 
@@ -174,12 +180,12 @@ impl Controller {
             Request::UnfenceBroker(request) => self.unfence_broker(context, &request, image),
             Request::AssignDirectories(request) => self.assign_directories(request, image),
             Request::BrokerHeartbeat(request) => self.broker_heartbeat(context, &request, image),
-            Request::AlterPartition(request) => self.alter_partition(request, image),
+            Request::AlterPartition(request) => self.alter_partition(context, request, image),
             Request::ElectLeaders(request) => Ok(self.elect_leaders(context, request, image)),
             Request::ReportDamage(request) => self.report_damage(context, &request, image),
             Request::ReportLogs(request) => self.report_logs(context, &request, image),
             Request::AlterPartitionReassignments(request) => {
-                Ok(self.alter_partition_reassignments(request, image))
+                Ok(self.alter_partition_reassignments(context, request, image))
             }
             Request::UnregisterBroker(request) => self.unregister_broker(context, &request, image),
             Request::UpdateFeatures(request) => self.update_features(request, image),

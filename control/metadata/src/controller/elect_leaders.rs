@@ -18,8 +18,10 @@ impl Controller {
         request: ElectLeaders,
         image: &ClusterImage,
     ) -> Decision {
+        let broken_links = context.broken_links();
         let (election_type, reports) = (request.election_type, &*context.liveness.log_reports());
         self.with_election_configs(image, |mut configs| {
+            configs.broken_links = broken_links;
             let mut records = Vec::new();
             let mut results = Vec::new();
             match request.partitions {

@@ -8,6 +8,7 @@ use uuid::Uuid;
 use super::decider::Controller;
 use super::directories::DirectoryChoice;
 use super::features::all_report_logs;
+use super::impairments::Link;
 use super::leader_ranking::LeaderRanking;
 use super::partition_change::{Election, Loss, PartitionChange};
 use super::request::PreviousShutdown;
@@ -79,6 +80,8 @@ pub(super) struct ElectionConfigs<'a> {
     has_racks: bool,
     default_ranking: Option<LeaderRanking>,
     last_ranking: Option<(Uuid, LeaderRanking)>,
+    /// Set for elections that replace a living leader.
+    pub(super) broken_links: BTreeSet<Link>,
 }
 
 impl<'a> ElectionConfigs<'a> {
@@ -149,6 +152,11 @@ impl<'a> ElectionConfigs<'a> {
         let mut change = PartitionChange::new(topic.id, id, partition, config.min_insync_replicas);
         change.election = Election::of_topic(config.unclean_election);
         change.ranking = self.ranking(topic);
+        let to_leader = self
+            .broken_links
+            .iter()
+            .filter(|[_, leader]| Some(*leader) == partition.leader);
+        change.cut_off.extend(to_leader.map(|[follower, _]| follower));
         change.is_in_bucket = config.is_in_bucket;
         change.compares_logs = self.compares_logs && partition.replicas.len() > 1;
         change
@@ -172,6 +180,7 @@ impl Controller {
                 has_racks: image.brokers().values().any(|broker| broker.rack.is_some()),
                 default_ranking: None,
                 last_ranking: None,
+                broken_links: BTreeSet::new(),
             })
         })
     }
@@ -179,7 +188,7 @@ impl Controller {
     /// Removes `brokers` as leaders and from every ISR. Writes one change per partition, however many of its
     /// replicas are affected.
     pub(super) fn withdraw(&self, brokers: &BTreeSet<BrokerId>, image: &ClusterImage) -> Vec<Record> {
-        self.withdraw_from(brokers, image, |_| true)
+        self.withdraw_from(brokers, image, BTreeSet::new(), |_| true)
     }
 
     /// Like [`withdraw`](Self::withdraw), for the partitions that `is_meant` accepts.
@@ -187,6 +196,7 @@ impl Controller {
         &self,
         brokers: &BTreeSet<BrokerId>,
         image: &ClusterImage,
+        broken_links: BTreeSet<Link>,
         is_meant: impl Fn(&Found<'_>) -> bool,
     ) -> Vec<Record> {
         let candidates = Candidates::without(brokers);
@@ -194,6 +204,7 @@ impl Controller {
             partition.isr.contains(broker) || partition.leader == Some(*broker)
         };
         self.with_election_configs(image, |mut configs| {
+            configs.broken_links = broken_links;
             let mut records = Vec::new();
             for broker in brokers {
                 // A partition of several of these brokers is handled once, with the first of them.
@@ -333,8 +344,13 @@ impl Controller {
     }
 
     /// Elects the preferred replica wherever it can lead and does not, or else one in a better rack. Also returns whether all were done.
-    pub(super) fn elect_preferred_leaders(&self, image: &ClusterImage) -> (Vec<Record>, bool) {
+    pub(super) fn elect_preferred_leaders(
+        &self,
+        image: &ClusterImage,
+        broken_links: BTreeSet<Link>,
+    ) -> (Vec<Record>, bool) {
         self.with_election_configs(image, |mut configs| {
+            configs.broken_links = broken_links;
             let changes = partitions(image).filter_map(|found| {
                 if !configs.has_better_leader(found) {
                     return None;

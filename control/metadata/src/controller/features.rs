@@ -9,9 +9,9 @@ use super::mirrors::{self, MIRROR_VERSION, MIRROR_VERSION_FEATURE};
 use super::request::{FeatureUpdate, RegisterBroker, UpdateFeatures};
 use super::response::{NamedResult, Response};
 use super::tiering::{self, REMOTE_VERSION, REMOTE_VERSION_FEATURE};
-use crate::image::ClusterImage;
+use crate::image::{BrokerImage, ClusterImage};
 use crate::record::{FeatureLevelRecord, FeatureRange, Record};
-use types::ErrorCode;
+use types::{BrokerId, ErrorCode};
 
 /// The format of metadata records.
 pub const METADATA_VERSION_FEATURE: &str = "metadata.version";
@@ -47,6 +47,8 @@ const WITH_DEAD_LETTERS: i16 = 6;
 const WITH_AUDIT: i16 = 7;
 /// The first level of [`RINGLOG_FEATURE`] whose brokers report damage, and the ends of their logs for elections.
 const WITH_LOG_REPORTS: i16 = 8;
+/// The first level of [`RINGLOG_FEATURE`] whose new leaders fetch the last records of the old ones.
+const WITH_LEADER_TRANSFERS: i16 = 9;
 /// Feature levels that this version supports: feature, minimum, maximum. Besides `metadata.version`, these
 /// are levels that an adopted Kafka 4 cluster may have. Support for a level does not mean that the feature's
 /// APIs are served.
@@ -62,7 +64,7 @@ pub const FEATURE_RANGES: [(&str, i16, i16); 11] = [
     (SHARE_VERSION_FEATURE, 0, 2),
     (STREAMS_VERSION_FEATURE, 0, 1),
     (TRANSACTION_VERSION_FEATURE, 0, 2),
-    (RINGLOG_FEATURE, 0, WITH_LOG_REPORTS),
+    (RINGLOG_FEATURE, 0, WITH_LEADER_TRANSFERS),
     (MIRROR_VERSION_FEATURE, 0, MIRROR_VERSION),
     (BALANCE_VERSION_FEATURE, 0, BALANCE_VERSION),
     // A broker registers it only if it has a bucket.
@@ -100,6 +102,13 @@ pub fn all_report_logs(image: &ClusterImage) -> bool {
     all_have(image, WITH_LOG_REPORTS)
 }
 
+/// Whether the broker answers the fetches of its successor as a leader. An older one would let that wait in vain.
+pub fn transfers_leadership(image: &ClusterImage, id: BrokerId) -> bool {
+    image
+        .broker(id)
+        .is_some_and(|broker| has(broker, WITH_LEADER_TRANSFERS))
+}
+
 /// Whether the cluster has enabled consumer groups (KIP-848).
 pub fn serves_consumer_groups(image: &ClusterImage) -> bool {
     level_of(GROUP_VERSION_FEATURE, image) > 0
@@ -121,13 +130,14 @@ pub fn serves_streams_groups(image: &ClusterImage) -> bool {
 }
 
 fn all_have(image: &ClusterImage, ringlog_level: i16) -> bool {
+    image.brokers().values().all(|broker| has(broker, ringlog_level))
+}
+
+fn has(broker: &BrokerImage, ringlog_level: i16) -> bool {
     let serves = |feature: &FeatureRange| {
         feature.name == RINGLOG_FEATURE && feature.max_supported_version >= ringlog_level
     };
-    image
-        .brokers()
-        .values()
-        .all(|broker| broker.features.iter().any(serves))
+    broker.features.iter().any(serves)
 }
 
 /// Wire values of the upgrade type.

@@ -24,7 +24,7 @@ impl Controller {
         let state = (
             image.position().offset,
             context.liveness.impairments().responsive(context.now),
-            context.liveness.impairments().reported_links(),
+            context.broken_links(),
         );
         if records.is_empty() && context.liveness.handed_over_at.as_ref() == Some(&state) {
             return records;

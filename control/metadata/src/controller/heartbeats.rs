@@ -68,11 +68,16 @@ impl Controller {
             Next::Fenced | Next::MayStop if !broker.fenced => {
                 tracing::debug!(broker = broker.id.0, "to be fenced at its own request");
                 context.liveness.fenced_on_request(broker.id);
-                self.fence(&BTreeSet::from([broker.id]), image)
+                let mut records = self.fence(&BTreeSet::from([broker.id]), image);
+                // The mark tells a successor that the broker still serves the last records of a leadership that it has just lost.
+                if next == Next::MayStop && !broker.in_controlled_shutdown {
+                    records.insert(0, shutdown_mark(broker));
+                }
+                records
             }
             Next::InControlledShutdown if !broker.in_controlled_shutdown => {
                 tracing::debug!(broker = broker.id.0, "to start its controlled shutdown");
-                self.begin_shutdown(broker, image)
+                self.begin_shutdown(context, broker, image)
             }
             Next::Fenced | Next::Unfenced | Next::InControlledShutdown | Next::MayStop => Vec::new(),
         };
@@ -92,15 +97,21 @@ impl Controller {
         })
     }
 
-    fn begin_shutdown(&self, broker: &BrokerImage, image: &ClusterImage) -> Vec<Record> {
-        let change = BrokerRegistrationChangeRecord {
-            in_controlled_shutdown: 1,
-            ..change_of(broker)
-        };
-        let mut records = vec![Record::from(change)];
+    fn begin_shutdown(
+        &self,
+        context: &mut Context<'_>,
+        broker: &BrokerImage,
+        image: &ClusterImage,
+    ) -> Vec<Record> {
+        let mut records = vec![shutdown_mark(broker)];
         // The broker leads partitions without other replicas until it stops.
         let is_shared = |found: &super::elections::Found<'_>| found.2.replicas.len() > 1;
-        records.extend(self.withdraw_from(&BTreeSet::from([broker.id]), image, is_shared));
+        records.extend(self.withdraw_from(
+            &BTreeSet::from([broker.id]),
+            image,
+            context.broken_links(),
+            is_shared,
+        ));
         records
     }
 
@@ -123,6 +134,13 @@ impl Controller {
         records.extend(self.set_online_directories(broker, online.collect(), &next));
         Ok(())
     }
+}
+
+fn shutdown_mark(broker: &BrokerImage) -> Record {
+    Record::from(BrokerRegistrationChangeRecord {
+        in_controlled_shutdown: 1,
+        ..change_of(broker)
+    })
 }
 
 fn next(

@@ -60,7 +60,7 @@ pub use features::{
     FEATURE_RANGES, METADATA_VERSION_FEATURE, METADATA_VERSION_MAX, METADATA_VERSION_MIN, RINGLOG_FEATURE,
     SERVED_FEATURES, UnsupportedLevel, all_know_audit, all_report_logs, all_serve_transactions,
     serves_consumer_groups, serves_dead_letters, serves_share_groups, serves_streams_groups,
-    unsupported_level,
+    transfers_leadership, unsupported_level,
 };
 pub use internal_topics::{InternalTopic, ShortTopic};
 pub use liveness::Liveness;

@@ -9,7 +9,8 @@
 //! 3. The new leader is the first available one of: the current leader, the ISR in replica order, the
 //!    eligible replicas, the replica with the best log (`log_comparison`), and, only if asked for, any live
 //!    replica. An election that may lose records makes the ISR the new leader alone, which has to recover
-//!    before others join it. Among replicas of one kind, those in the topic's [`LeaderRanking`] come first.
+//!    before others join it. Among replicas of one kind, those in the topic's [`LeaderRanking`] come first. A replica that does not
+//!    reach the old leader cannot fetch its last records, so it leads only if the old leader must go and no other replica can.
 //! 4. An election starts a new leader epoch. So does the removal of a replica, so that its fetches are
 //!    rejected.
 //! 5. A replica that crashes while it is in sync or eligible moves to `last_known_elr`, for as long as it would
@@ -69,6 +70,8 @@ pub(super) struct PartitionChange<'a> {
     min_insync_replicas: usize,
     pub(super) election: Election,
     pub(super) ranking: LeaderRanking,
+    /// Replicas that report a broken link to the present leader.
+    pub(super) cut_off: Vec<BrokerId>,
     pub(super) isr: Vec<BrokerId>,
     pub(super) replicas: Vec<BrokerId>,
     pub(super) removing: Vec<BrokerId>,
@@ -107,6 +110,7 @@ impl<'a> PartitionChange<'a> {
             min_insync_replicas,
             election: Election::Online,
             ranking: LeaderRanking::default(),
+            cut_off: Vec::new(),
             isr: before.isr.clone(),
             replicas: before.replicas.clone(),
             removing: before.removing_replicas.clone(),
@@ -293,7 +297,9 @@ impl<'a> PartitionChange<'a> {
             may_lose_records: false,
         };
         let (racks, replicas) = (&self.ranking, self.replicas.iter().copied());
-        let best = racks.best(image, replicas.clone().filter(is_fit), &self.removing);
+        let fit = replicas.clone().filter(is_fit);
+        let connected = fit.clone().filter(|replica| !self.cut_off.contains(replica));
+        let best = racks.best(image, connected, &self.removing);
         let is_better = |best: &BrokerId, leader: BrokerId| {
             Some(*best) == racks.preferred(image, &self.replicas, &self.removing)
                 || !self.removing.contains(best) && racks.rank(image, *best) < racks.rank(image, leader)
@@ -302,7 +308,7 @@ impl<'a> PartitionChange<'a> {
             Some(leader) if self.election == Election::Preferred => {
                 best.filter(|best| is_better(best, leader)).or(Some(leader))
             }
-            leader => leader.or(best),
+            leader => leader.or(best).or_else(|| racks.best(image, fit, &self.removing)),
         };
         if let Some(leader) = leader {
             return safely(leader);

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use super::balance;
-use super::decider::{Controller, Decision};
+use super::decider::{Context, Controller, Decision};
 use super::directories::DirectoryChoice;
 use super::elections::{Candidates, ElectionConfigs, Found};
 use super::error::ApiError;
@@ -22,6 +22,7 @@ use types::{BrokerId, ErrorCode, PartitionId, TopicIdPartition};
 impl Controller {
     pub(super) fn alter_partition_reassignments(
         &self,
+        context: &mut Context<'_>,
         request: AlterPartitionReassignments,
         image: &ClusterImage,
     ) -> Decision {
@@ -31,6 +32,7 @@ impl Controller {
             ReplicationFactor::Stays
         };
         self.with_election_configs(image, |mut configs| {
+            configs.broken_links = context.broken_links();
             let mut choice = DirectoryChoice::default();
             let mut records = Vec::new();
             let mut results = Vec::new();

@@ -41,7 +41,7 @@ impl Controller {
             }
         }
         if records.is_empty() && context.liveness.leader_balance().is_due(now) {
-            let (elections, is_all) = self.elect_preferred_leaders(image);
+            let (elections, is_all) = self.elect_preferred_leaders(image, context.broken_links());
             if !elections.is_empty() {
                 tracing::info!(
                     partitions = elections.len(),

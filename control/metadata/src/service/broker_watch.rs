@@ -251,7 +251,8 @@ impl BrokerWatch {
         self.with_context(next_offset, majority_silence, |context| {
             if matches!(request, Request::BrokerHeartbeat(_)) {
                 let registered = image.brokers().keys().copied();
-                context.majority_clock = self.clocks.borrow().majority(context.now, registered);
+                let so_far = self.own_clock.trusted(context.now);
+                context.majority_clock = self.clocks.borrow().majority(context.now, registered, so_far);
             }
             self.controller.decide(context, request, image)
         })

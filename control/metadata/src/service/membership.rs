@@ -470,7 +470,13 @@ impl Membership {
             }
             self.session.set_fenced(status.is_fenced);
         }
-        if status.should_shut_down && self.leaving.get() {
+        // Only shards that know the new leaders pass their last records on to them.
+        let is_applied = async || {
+            reactor::timeout(self.silent_max(), self.state.reached(offset))
+                .await
+                .is_ok()
+        };
+        if status.should_shut_down && self.leaving.get() && is_applied().await {
             self.registration.replace(None);
         }
         self.changed.notify_waiters();

@@ -19,7 +19,7 @@ impl Controller {
     ) -> Result<Decision, ApiError> {
         let mut results = Vec::new();
         let mut records = match command {
-            BalanceCommand::Start(steps) => self.start_steps(steps, image, &mut results),
+            BalanceCommand::Start(steps) => self.start_steps(context, steps, image, &mut results),
             BalanceCommand::Cancel(moves) => self.cancel_moves(moves, image, &mut results),
             BalanceCommand::Sweep => self.sweep(image),
             BalanceCommand::Decommission(added) => orders::add(added, context.voters, image)?,

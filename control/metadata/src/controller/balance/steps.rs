@@ -9,7 +9,7 @@ use super::command::BalanceStep;
 use super::decision::{find, named_twice};
 use super::feature::check_support;
 use super::state::{self, MARKS};
-use crate::controller::decider::Controller;
+use crate::controller::decider::{Context, Controller};
 use crate::controller::directories::DirectoryChoice;
 use crate::controller::elections::{Candidates, ElectionConfigs, Found};
 use crate::controller::error::ApiError;
@@ -38,11 +38,13 @@ impl Controller {
     /// Adds one result for each step to `results`.
     pub(super) fn start_steps(
         &self,
+        context: &mut Context<'_>,
         steps: Vec<BalanceStep>,
         image: &ClusterImage,
         results: &mut Vec<Result<(), ApiError>>,
     ) -> Vec<Record> {
-        self.with_election_configs(image, |configs| {
+        self.with_election_configs(image, |mut configs| {
+            configs.broken_links = context.broken_links();
             let mut batch = Steps {
                 image,
                 configs,

@@ -164,6 +164,33 @@ fn a_demoted_leader_waits_for_a_successor_that_reaches_it() {
     assert_eq!(leaders(&cluster), (Some(4), Some(3)));
 }
 
+/// Breaks in production: a rolling restart or an election truncates the records of `acks=1` that a cut-off follower lacks.
+#[test]
+fn no_voluntary_election_prefers_a_follower_that_does_not_reach_its_leader() {
+    let mut cluster = cluster();
+    cluster.report_health(500, &[(3, misses(&[2]))]);
+    let reorder = TopicReassignments {
+        name: "t".to_owned(),
+        partitions: vec![(types::PartitionId(0), Some(ids(&[3, 2, 4])))],
+    };
+    let reorder = Request::AlterPartitionReassignments(AlterPartitionReassignments {
+        topics: vec![reorder],
+        allow_replication_factor_change: false,
+    });
+    let election = Request::ElectLeaders(ElectLeaders {
+        election_type: ElectionType::Preferred,
+        partitions: None,
+    });
+    for request in [reorder, election] {
+        cluster.call(request).expect("decided");
+    }
+    assert_eq!(cluster.shape("t", 0).0, Some(2));
+
+    cluster.pass_with(100, &[2], |_, beat| beat.want_shutdown = true);
+    let leaders = (cluster.shape("t", 0).0, cluster.shape("pair", 0).0);
+    assert_eq!(leaders, (Some(4), Some(3)), "without another replica, writes win");
+}
+
 /// Breaks in production: a firewall rule is missing for a new replica, and a healthy leader loses all its partitions.
 #[test]
 fn a_link_for_which_no_producer_waits_impairs_nobody() {

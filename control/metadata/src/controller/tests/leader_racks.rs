@@ -36,7 +36,9 @@ fn elect_preferred(cluster: &mut Cluster) -> Result<(), ErrorCode> {
 
 /// Runs the timer's elections. Returns their number.
 fn balance_leaders(cluster: &mut Cluster) -> usize {
-    let (records, _) = cluster.controller.elect_preferred_leaders(&cluster.image);
+    let (records, _) = cluster
+        .controller
+        .elect_preferred_leaders(&cluster.image, Default::default());
     cluster.replay(&records);
     records.len()
 }
