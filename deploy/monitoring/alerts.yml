@@ -274,3 +274,10 @@ groups:
     annotations:
       summary: "The group offsets that the link {{ $labels.link }} of {{ $labels.job }} has copied are {{ $value | humanizeDuration }} old"
       runbook: docs/operate/runbooks.md#ringlogmirrorgroupoffsetsold
+  - alert: RinglogMirrorFailoverHeldBack
+    expr: max by (job, link) (ringlog_mirror_held_back_seconds) > 300
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "A failover of the link {{ $labels.link }} of {{ $labels.job }} would move all groups back by at least {{ $value | humanizeDuration }}"
+      runbook: docs/operate/runbooks.md#ringlogmirrorfailoverheldback

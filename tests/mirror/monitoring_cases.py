@@ -7,7 +7,7 @@ RECORDS, RECORD_BYTES = 4_800, 1024
 
 
 def run(t, lab):
-    lab.cases(lag, outage, alarm)
+    lab.cases(lag, outage, held_back, alarm)
 
 
 def await_metric(link, name, holds):
@@ -62,6 +62,17 @@ def outage(scene):
     await_health(link, [])
     for name in ["problems", "stopped_partitions"]:
         await_metric(link, name, lambda count: count == 0)
+
+
+def held_back(scene):
+    """a metric rises while an open transaction of another topic keeps a group's offset from becoming safe for a failover"""
+    link = copying(scene)
+    source = link.source
+    source.client.begin("held-back", source.create("held-back-other"), ["open"])
+    source.run("group", "reset-offsets", "held-back", "--topic", f"{scene.name}:0", "--to-offset", 1, "--yes")
+    await_metric(link, "held_back_seconds", lambda seconds: seconds > 1)
+    source.client.commit("held-back")
+    await_metric(link, "held_back_seconds", lambda seconds: seconds == 0)
 
 
 def alarm(scene):

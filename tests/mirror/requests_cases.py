@@ -64,9 +64,9 @@ def commits(scene):
     topic = source.create("commits", 3)
     versions = [PROTOCOL_1, PROTOCOL_2]
     proved = [Producer(source, f"proved-{version}-{at}").write(topic, at).end(version) for version in versions for at in range(3)]
-    unproved = [Producer(source, f"aborted-{version}").write(topic).end(version, commits=False) for version in versions]
-    unproved += [Producer(source, "empty"), Producer(source, "not-copied").write(source.create("other")).end(PROTOCOL_1),
-                 Producer(source, "aborted-later").write(topic, 1).end(PROTOCOL_1).write(topic, 0).end(PROTOCOL_1, commits=False)]
+    aborted = [Producer(source, f"aborted-{version}").write(topic).end(version, commits=False) for version in versions]
+    aborted += [Producer(source, "aborted-later").write(topic, 1).end(PROTOCOL_1).write(topic, 0).end(PROTOCOL_1, commits=False)]
+    unknown = [Producer(source, "empty"), Producer(source, "not-copied").write(source.create("other")).end(PROTOCOL_1)]
     # The transactions of partition 0 are beyond the first depth of a search.
     filler = batch([record(bytes(50_000), at) for at in range(3)])
     with source.leader(topic) as wire:
@@ -75,7 +75,8 @@ def commits(scene):
     link.promote()
 
     def check():
-        same({one.end_at(target, version) for one in unproved[::-1] for version in versions}, {INVALID_PRODUCER_ID_MAPPING})
+        same({one.end_at(target, version) for one in aborted[::-1] for version in versions}, {INVALID_TXN_STATE})
+        same({one.end_at(target, version) for one in unknown for version in versions}, {INVALID_PRODUCER_ID_MAPPING})
         for one in proved:
             same([one.end_at(target, version) for version in versions], [0, 0])
             same({one.end_at(target, commits=False), one.end_at(target, epochs_later=1)}, {INVALID_PRODUCER_ID_MAPPING})
@@ -90,7 +91,7 @@ def commits(scene):
 
 
 def lost_commits(scene):
-    """after a failover, no repeated commit succeeds, and Flink can continue only if no partition has aborted the transaction"""
+    """after a failover, no repeated commit succeeds, and each gets the error after which Flink continues"""
     source, target = scene.ringlog(), scene.ringlog()
     early, late = source.create("lost-commits-early"), source.create("lost-commits-late")
     whole, continued = (Producer(source, f"whole-{version}").write(early).end(version) for version in [PROTOCOL_2, PROTOCOL_1])
@@ -102,7 +103,8 @@ def lost_commits(scene):
     link.wait(lambda: same(target.end(late), 3), "its marker in the other topic")
     link.run("failover", "--yes")
     continued.write(late)
-    same([one.end_at(target) for one in [whole, continued, torn, unfinished]], [INVALID_TXN_STATE] * 2 + [INVALID_PRODUCER_ID_MAPPING] * 2)
+    lost = Producer(source, "lost").write(late).end(PROTOCOL_2)
+    same([one.end_at(target) for one in [whole, continued, torn, unfinished, lost]], [INVALID_TXN_STATE] * 5)
 
 
 def admin_key(scene):

@@ -39,12 +39,14 @@ def undo(scene):
     topic = kafka.create("undo")
     kafka.write(topic, ["a", "b"])
     set_offset(kafka, "undo-stayed", topic, 1)
+    set_offset(kafka, "undo-replays", topic, 2)
     link = scene.link().create()
     assert "not promoted" in ringlog.refusal("mirror", "rollback", link.name)
     link.promote()
     ringlog.client.begin(topic, topic, ["aborted"] * 3)
     ringlog.client.abort(topic)
     set_offset(ringlog, "undo-moved", topic, ringlog.write(topic, ["read", "unread"]) + 1)
+    set_offset(ringlog, "undo-replays", topic, 1)
     ringlog.client.join("undo-active", topic)
     ringlog.client.take("undo-active", 4)
     ringlog.client.add_partitions(topic, 2)
@@ -66,6 +68,8 @@ def undo(scene):
     ringlog.client.leave("undo-active")
     again = ringlog.json("mirror", "rollback", link.name)
     same((again["records"], again["groups"], again["repeating_groups"]), (0, ["undo-active"], []))
+    same(again["skipping_groups"], ["undo-replays"])
+    assert "group undo-replays is at offset 1" in said, said
     assert "open" in logs.values(kafka, topic)
     for partition in range(2):
         same(records(kafka, topic, partition), records(ringlog, topic, partition))

@@ -106,11 +106,15 @@ class Side(ExitStack):
                 answer = Reader(wire.call(FIND_COORDINATOR, 0, string(group)))
             same(answer.number(2), 0)
             with Wire(self.metadata(topic).brokers[answer.number(4)]) as wire:
-                asked = string(topic) + int32(1) + int32(partition)
-                answer = wire.call(OFFSET_FETCH, 5, string(group) + int32(1) + asked)
-            same(answer[-4:], bytes(4))  # the error codes of the partition and of the group
-            answer = Reader(answer[8 + len(asked):])
-            return answer.number(8), answer.number(4), answer.string()
+                # A request that names the partition would wait for an offset beyond a mirror's end.
+                answer = Reader(wire.call(OFFSET_FETCH, 5, string(group) + int32(-1))[4:])
+            found = {}
+            for name in (answer.string() for _ in range(answer.number(4))):
+                for index in (answer.number(4) for _ in range(answer.number(4))):
+                    found[name, index] = answer.number(8), answer.number(4), answer.string()
+                    same(answer.number(2), 0)
+            same(answer.number(2), 0)
+            return found.get((topic, partition), (-1, -1, ""))
 
         return eventually(attempt, f"the coordinator of {group}")
 

@@ -4,8 +4,13 @@ import os
 from concurrent.futures import ThreadPoolExecutor
 
 import logs
+from cluster import Reader
 from movers import with_java
+from sides import FIND_COORDINATOR, OFFSET_FETCH
 from waiting import eventually, same
+from wire import Wire, int32, string
+
+COORDINATOR_LOAD_IN_PROGRESS = 14
 
 
 def run(t, lab):
@@ -39,9 +44,20 @@ def join(link, group, topic, protocol):
     return client
 
 
+def fetch_by_name(side, group, topic):
+    """The offset and the error code that a consumer gets which joins no group, and cannot ask for stable offsets."""
+    with side.wire() as wire:
+        broker = Reader(wire.call(FIND_COORDINATOR, 0, string(group))[2:]).number(4)
+    with Wire(side.metadata(topic).brokers[broker]) as wire:
+        asked = int32(1) + string(topic) + int32(1) + int32(0)
+        answer = wire.call(OFFSET_FETCH, 1, string(group) + asked)
+    return Reader(answer[len(asked):]).number(8), Reader(answer[-2:]).number(2)
+
+
 def early(scene):
     """consumers of librdkafka and Java that reach a lagging standby before its failover read all new records"""
     link, topic, end = ahead_of_mirror(scene, scene.lab.kafka, "early-c", "early-java")
+    same(fetch_by_name(link.target, "early-c", topic), (-1, COORDINATOR_LOAD_IN_PROGRESS))
     client, expected = join(link, "early-c", topic, "classic"), list(range(end + 30))
     with ThreadPoolExecutor() as threads:
         java = threads.submit(with_java, link.target, topic, "early-java", len(expected))
@@ -69,6 +85,7 @@ def released(scene):
     client.leave("released")
     source.brokers.kill()
     link.await_problem("unreachable")
+    link.wait(lambda: same(fetch_by_name(link.target, "released-late", topic), (end + 20, 0)), "the offset of a group without members")
     client.join("released-late", topic, "consumer", reset="latest")
     same(client.take("released-late", 1), [end + 20])
     client.leave("released-late")

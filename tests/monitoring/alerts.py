@@ -54,6 +54,7 @@ FAULTS = {
     "RinglogMirrorBehind": {'ringlog_mirror_lag_seconds{link="old",topic="orders"}': (ONE, "0+60x30")},
     "RinglogMirrorStrayWrites": {'ringlog_mirror_stray_records{link="old"}': (ZERO, ONE)},
     "RinglogMirrorGroupOffsetsOld": {'ringlog_mirror_group_offsets_age_seconds{link="old"}': ("3x30", "0+60x30")},
+    "RinglogMirrorFailoverHeldBack": {'ringlog_mirror_held_back_seconds{link="old"}': (ZERO, "0+60x30")},
 }
 # These faults outlast the process that reports them. After its death, the other alerts leave it to those about missing brokers.
 LASTING = {"RinglogClusterDown", "RinglogNoController", "RinglogMetadataLogRefusesWrites", "RinglogOfflinePartitions", "RinglogUnderMinIsr",

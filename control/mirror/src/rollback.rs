@@ -146,6 +146,12 @@ impl RollbackProgress {
         })
     }
 
+    /// Whether a group at `offset` would skip records by continuing at `old_offset`. One that has read appended records has returned.
+    pub fn ends_replay(&self, offset: i64, old_offset: i64) -> bool {
+        let has_returned = self.runs.first().is_some_and(|run| old_offset > run.there);
+        (0..old_offset.min(self.promoted_at)).contains(&offset) && !has_returned
+    }
+
     fn push(&mut self, run: OffsetRun, committed: &BTreeSet<i64>) {
         let old_end = self.old_end();
         if let Some(last) = self.runs.last_mut() {
@@ -220,6 +226,18 @@ mod tests {
             assert_eq!(copied().translate(here, None), Some(Exact(there)), "{here}");
             assert_eq!(copied().translate(here, Some(there)), None);
         }
+    }
+
+    /// Breaks in production: a rollback silently ends a replay, or a repeated one tells a group that has returned to repeat records.
+    #[test]
+    fn a_group_that_is_behind_its_old_offset_is_replaying() {
+        let (progress, without_records) = (copied(), RollbackProgress::new("p".to_owned(), 10));
+        assert!(progress.ends_replay(2, 10) && without_records.ends_replay(2, 12));
+        assert!(
+            !progress.ends_replay(2, 2)
+                && !progress.ends_replay(2, 11)
+                && !without_records.ends_replay(10, 12)
+        );
     }
 
     /// Breaks in production: no consumer ever reads the records of a producer that was forgotten in the old cluster.

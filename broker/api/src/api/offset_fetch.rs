@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use metadata::controller::mirror_mark;
 use net::messages::{
     OffsetFetchGroup, OffsetFetchGroupResponse, OffsetFetchPartitionResponse, OffsetFetchRequest,
     OffsetFetchResponse, OffsetFetchTopic, OffsetFetchTopicResponse,
@@ -62,8 +63,16 @@ async fn fetch(
         });
     }
     let answer = groups::ask(shard, &call.context, (group.clone(), require_stable)).await;
-    let mut response = response_to(&group, answer, call.version());
     let image = shard.image();
+    let answer = match call.context.connection.is_ringlog() {
+        true => answer,
+        false => answer.and_then(|answer| {
+            let is_mirror =
+                |topic: &str| mirror_mark(&image, topic).is_some_and(|mark| mark.phase.is_read_only());
+            withhold_uncopied(answer, &group, require_stable, is_mirror)
+        }),
+    };
+    let mut response = response_to(&group, answer, call.version());
     response.topics.retain_mut(|topic| {
         if topic.topic_id.is_nil() {
             topic.topic_id = image.topic_id(&topic.name).unwrap_or_default();
@@ -77,6 +86,31 @@ async fn fetch(
         response.remove_private_tags();
     }
     response
+}
+
+/// Makes a consumer wait for an offset beyond a mirror's end, also one that joins no group or cannot ask for stable offsets. After a
+/// failover it would skip the new records below that offset. Consumers name their partitions, and tools that list a group do not.
+fn withhold_uncopied(
+    mut answer: OffsetFetchGroupResponse,
+    group: &OffsetFetchGroup,
+    require_stable: bool,
+    is_mirror: impl Fn(&str) -> bool,
+) -> Result<OffsetFetchGroupResponse, ErrorCode> {
+    for topic in answer.topics.iter_mut().filter(|_| group.topics.is_some()) {
+        let ahead = topic.partitions.iter_mut().filter(|partition| partition.is_ahead);
+        for partition in ahead.filter(|_| is_mirror(&topic.name)) {
+            if !require_stable {
+                // Such a client retries only after an error of the whole group.
+                return Err(ErrorCode::CoordinatorLoadInProgress);
+            }
+            *partition = OffsetFetchPartitionResponse {
+                partition_index: partition.partition_index,
+                error_code: ErrorCode::UnstableOffsetCommit,
+                ..Default::default()
+            };
+        }
+    }
+    Ok(answer)
 }
 
 /// Version 1 has no field for an error of the group. The error is repeated for every partition.
@@ -114,6 +148,41 @@ fn without_offsets(topic: &OffsetFetchTopic, error_code: ErrorCode) -> OffsetFet
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Breaks in production: a consumer starts beyond the end of a standby and skips records, or no tool can list its group.
+    #[test]
+    fn only_a_listing_gets_an_offset_beyond_the_end_of_a_mirror() {
+        let partitions = [false, true].map(|is_ahead| OffsetFetchPartitionResponse {
+            is_ahead,
+            ..Default::default()
+        });
+        let answer = OffsetFetchGroupResponse {
+            topics: vec![OffsetFetchTopicResponse {
+                partitions: partitions.to_vec(),
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        let codes = |topics: Option<Vec<OffsetFetchTopic>>, require_stable, is_mirror| {
+            let group = OffsetFetchGroup {
+                topics,
+                ..Default::default()
+            };
+            let answer = withhold_uncopied(answer.clone(), &group, require_stable, |_| is_mirror)?;
+            Ok([0, 1].map(|index| answer.topics[0].partitions[index].error_code))
+        };
+        let (named, served) = (Some(vec![OffsetFetchTopic::default()]), [ErrorCode::None; 2]);
+        assert_eq!(
+            codes(named.clone(), false, true),
+            Err(ErrorCode::CoordinatorLoadInProgress)
+        );
+        assert_eq!(
+            codes(named.clone(), true, true),
+            Ok([ErrorCode::None, ErrorCode::UnstableOffsetCommit])
+        );
+        assert_eq!(codes(named, false, false), Ok(served));
+        assert_eq!(codes(None, false, true), Ok(served));
+    }
 
     /// Breaks in production: an old consumer takes a failed request for a group without offsets, and resets its position.
     #[test]

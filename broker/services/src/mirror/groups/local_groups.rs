@@ -1,4 +1,4 @@
-//! The changes of local offsets that no commit of the source causes: deletions, and the release of offsets for which members wait.
+//! The changes of local offsets that no commit of the source causes: deletions, and the release of offsets for which consumers wait.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,17 +11,13 @@ use super::clients::PooledClient;
 use super::round::Round;
 use super::source_groups::{GROUPS_PER_READ, SourceGroup, batches, by_topic, same_topics};
 
-/// Lets members start at the offsets that the mirrors have reached. It does not need the source.
+/// Lets consumers start at the offsets that the mirrors have reached. It does not need the source.
 pub async fn release_reached(round: &Round<'_>, client: &PooledClient, here: &[&ListedGroup]) {
-    let running = Vec::from_iter(
-        here.iter()
-            .copied()
-            .filter(|group| group.has_members() && !group.is_share()),
-    );
+    let classic = Vec::from_iter(here.iter().copied().filter(|group| !group.is_share()));
     let change = async |group: &ListedGroup, _: GroupType, commits: Commits| {
         Box::pin(release(client, group, commits)).await
     };
-    change_each(round, client, &running, change).await;
+    change_each(round, client, &classic, change).await;
 }
 
 /// Deletes or rewinds the offsets that the source does not have. `follows` gives [`IdleGroup::follows`].

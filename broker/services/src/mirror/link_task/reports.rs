@@ -50,6 +50,8 @@ struct LinkReport {
     groups: GroupsStatus,
     /// When the last complete round of groups began.
     groups_copied_at: Option<Instant>,
+    /// Since when the offsets for a failover have not advanced, because a partition lags.
+    held_back_since: Option<Instant>,
 }
 
 impl LinkReports {
@@ -92,6 +94,15 @@ impl LinkReports {
                     "Time since the last complete copy of the offsets of groups began.",
                     &labels,
                     age.as_secs_f64(),
+                );
+                let held_back = report
+                    .held_back_since
+                    .map(|since| reactor::now().saturating_since(since));
+                out.gauge(
+                    "mirror_held_back_seconds",
+                    "Time for which a partition that lags, or an open transaction, has kept the group offsets of a failover from advancing.",
+                    &labels,
+                    held_back.unwrap_or_default().as_secs_f64(),
                 );
             }
         }
@@ -173,6 +184,8 @@ impl LinkReports {
         complete_since: Option<Instant>,
     ) {
         self.change(link, |report| {
+            let since = report.held_back_since.unwrap_or_else(reactor::now);
+            report.held_back_since = groups.held_back_by.is_some().then_some(since);
             report.groups = groups;
             report.groups_copied_at = complete_since.or(report.groups_copied_at);
         });

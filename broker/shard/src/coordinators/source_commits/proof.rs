@@ -52,12 +52,20 @@ pub async fn prove(
             Some(Evidence::Absent) => {}
             Some(Evidence::Committed) => return Ok(()),
             // Fatal for an ordinary producer. Flink logs it as an error and continues.
-            Some(Evidence::Ambiguous) => return Err(ErrorCode::InvalidTxnState),
+            Some(Evidence::Ambiguous | Evidence::Aborted) => return Err(ErrorCode::InvalidTxnState),
             Some(Evidence::Pending) => return Err(ErrorCode::CoordinatorLoadInProgress),
-            Some(Evidence::Aborted) | None => break,
+            None => break,
         }
     }
-    Err(ErrorCode::InvalidProducerIdMapping)
+    // A failover may have lost the whole transaction. Flink would never start after the error for an unknown producer.
+    let image = shard.image();
+    let mut promotions = image
+        .topics()
+        .filter_map(|topic| Promotion::of(&image, &topic.name));
+    match promotions.any(|promotion| promotion.is_failover) {
+        true => Err(ErrorCode::InvalidTxnState),
+        false => Err(ErrorCode::InvalidProducerIdMapping),
+    }
 }
 
 /// A local producer whose transactional id has expired must cause no read, and wait for no leader.

@@ -28,7 +28,7 @@ const SOURCE_ABORTS_MAX: usize = 256;
 #[derive(Clone, Copy)]
 pub(super) struct Promotion {
     leader_epoch: LeaderEpoch,
-    is_failover: bool,
+    pub is_failover: bool,
 }
 
 impl Promotion {

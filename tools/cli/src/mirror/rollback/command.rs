@@ -125,7 +125,8 @@ impl Rollback {
             self.target.json,
             || {
                 json!({"link": self.link, "topics": scope.names(), "records": records, "deleted_offsets": deleted_count,
-                    "groups": groups.translated, "repeating_groups": groups.repeating})
+                    "groups": groups.translated, "repeating_groups": groups.repeating,
+                    "skipping_groups": groups.skipping})
             },
             || {
                 format!(

@@ -26,6 +26,8 @@ pub struct GroupsOutcome {
     pub translated: Vec<String>,
     /// These will process some records again.
     pub repeating: BTreeSet<String>,
+    /// These were reset here to an offset that they have passed in the old cluster, and keep that one.
+    pub skipping: BTreeSet<String>,
     /// These need another run.
     pub unfinished: Vec<String>,
 }
@@ -137,21 +139,36 @@ async fn translate_one(
             .get(key.0.as_str())
             .and_then(|pair| pair.progress.get(key.1 as usize));
         let old_offset = present.get(&key).map(|commit| commit.offset);
-        let (offset, doubt) =
-            match progress.and_then(|progress| progress.translate(commit.offset, old_offset)) {
-                None => continue,
-                Some(Translation::Exact(offset)) => (offset, None),
-                Some(Translation::Earlier(offset)) => (
-                    offset,
-                    Some("the nearest one that the rollback has kept".to_owned()),
-                ),
-                Some(Translation::AtStrays { offset, skipping }) => (
-                    offset,
-                    Some(format!(
-                        "where other producers have written; offset {skipping} would skip their records"
-                    )),
-                ),
-            };
+        let (offset, doubt) = match progress
+            .and_then(|progress| progress.translate(commit.offset, old_offset))
+        {
+            None => {
+                // A copied offset is behind if its group has stayed in the old cluster. Those of share groups have no mark.
+                let is_local = commit.copied.is_none() && group.kind != GroupType::Share;
+                let is_replay =
+                    |old: &i64| progress.is_some_and(|progress| progress.ends_replay(commit.offset, *old));
+                if let Some(old_offset) = old_offset.filter(|old| is_local && is_replay(old)) {
+                    output::warn(&format!(
+                        "group {id} is at offset {} of {}-{}, but continues at {old_offset} in the old cluster; \
+                             reset it there to finish its replay",
+                        commit.offset, key.0, key.1
+                    ));
+                    outcome.skipping.insert(id.clone());
+                }
+                continue;
+            }
+            Some(Translation::Exact(offset)) => (offset, None),
+            Some(Translation::Earlier(offset)) => (
+                offset,
+                Some("the nearest one that the rollback has kept".to_owned()),
+            ),
+            Some(Translation::AtStrays { offset, skipping }) => (
+                offset,
+                Some(format!(
+                    "where other producers have written; offset {skipping} would skip their records"
+                )),
+            ),
+        };
         if let Some(doubt) = doubt {
             output::warn(&format!(
                 "group {id} will repeat records of {}-{} from offset {offset}, {doubt}",
