@@ -440,6 +440,7 @@ async fn run_under<G>(
     } else if is_cluster {
         main.everywhere(audit::flush).await;
         controller.leave(HANDOVER_TIMEOUT).await;
+        main.everywhere(shard::serve_tails).await;
     }
     checkpoints.abort();
     let epoch = session.broker_epoch().unwrap_or(BrokerEpoch(-1));

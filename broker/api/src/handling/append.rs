@@ -92,6 +92,9 @@ fn store(
     let appended = partition
         .append_validated(work.records, validated, Origin::Client)
         .inspect_err(|_| shard.disk_failed(&partition))?;
+    if work.acks != ACKS_ALL {
+        partition.note_leader_acks(appended.commit_offset());
+    }
     Ok(Pending {
         partition,
         appended,

@@ -11,6 +11,7 @@ use uuid::Uuid;
 
 use super::claims::Claims;
 use super::cordon::Cordon;
+use super::deletions::Deletions;
 use super::directories::{Directory, lock};
 use super::error::DirectoryError;
 use super::pending_replay::PendingReplay;
@@ -252,6 +253,7 @@ pub struct LogDirs {
     checkpoints_done: Arc<AtomicU64>,
     is_short_of_descriptors: AtomicBool,
     pub(super) cordon: Cordon,
+    pub deletions: Deletions,
 }
 
 impl LogDirs {
@@ -265,6 +267,7 @@ impl LogDirs {
             checkpoints_done: Arc::default(),
             is_short_of_descriptors: AtomicBool::new(false),
             cordon: Cordon::default(),
+            deletions: Deletions::default(),
         }
     }
 

@@ -23,6 +23,7 @@ pub struct ShardMetrics {
     pub sync_latency: RefCell<Histogram>,
     pub unknown_requests: Cell<u64>,
     pub fetches_waiting: Cell<u64>,
+    pub unreplicated_records_lost: Cell<u64>,
     pub upkeep: Upkeep,
     pub rebalances: Rebalances,
     pub dead_letters: DeadLetters,
@@ -107,6 +108,12 @@ impl ShardMetrics {
             "Requests for an unsupported API or version.",
             &[],
             self.unknown_requests.get(),
+        );
+        out.counter(
+            "unreplicated_records_lost",
+            "Records of acks=1 or acks=0 that this broker has truncated, because the next leader lacked them.",
+            &[],
+            self.unreplicated_records_lost.get(),
         );
         out.gauge(
             "fetches_waiting",

@@ -190,6 +190,24 @@ impl Partition {
         self.acknowledgements.wait(up_to).await
     }
 
+    /// A producer with `acks=1` or `acks=0` has appended the records below `end`.
+    #[inline]
+    pub fn note_leader_acks(&self, end: Offset) {
+        self.leader_acks_end.set(self.leader_acks_end.get().max(end));
+    }
+
+    /// The end of the records that this leader or an earlier one may have acknowledged, if an in-sync replica may lack some of them.
+    pub(crate) fn unreplicated_end(&self) -> Option<Offset> {
+        let end = self.leading(Leader::epoch_start)?.max(self.leader_acks_end.get());
+        (end > self.log.high_watermark()).then_some(end)
+    }
+
+    /// The log was truncated to `end`. Returns the number of offsets up to the last record of `acks=1` that it has lost.
+    pub(crate) fn truncate_leader_acks(&self, end: Offset) -> u64 {
+        let before = self.leader_acks_end.replace(self.leader_acks_end.get().min(end));
+        u64::try_from(before.0 - end.0).unwrap_or(0)
+    }
+
     /// Waits until every live replica has deleted everything below `offset` (KIP-107). Fails if this broker
     /// stops leading.
     pub async fn deleted_everywhere(&self, offset: Offset) -> Result<(), Unacknowledged> {

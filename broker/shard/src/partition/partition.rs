@@ -80,6 +80,8 @@ pub struct Partition {
     pub(super) takes_writes: Cell<bool>,
     pub(super) mirror: MirrorState,
     pub(super) acknowledgements: Acknowledgements,
+    /// The end of the last append whose producer waits for no follower.
+    pub(super) leader_acks_end: Cell<Offset>,
     pub(super) transaction_queues: Rc<TransactionQueues>,
     pub(super) schema_queues: SchemaQueues,
     /// Derived from `config`, so that no batch has to hash the topic's name.
@@ -148,6 +150,7 @@ impl Partition {
             takes_writes: Cell::new(false),
             mirror: MirrorState::default(),
             acknowledgements: Acknowledgements::default(),
+            leader_acks_end: Cell::new(Offset::ZERO),
             transaction_queues: Rc::default(),
             schema_queues: SchemaQueues::default(),
             followers: RefCell::default(),

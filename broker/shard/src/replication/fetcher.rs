@@ -22,9 +22,10 @@ use types::TopicIdPartition;
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionId};
 
 use super::bootstrap::Bootstrap;
-use super::fetchers::Fetcher;
+use super::fetchers::{Fetcher, LinkState};
 use super::follower_throttle::{self, ResponseSize};
 use super::leader_session::{FetchError, LeaderLink, Purpose, registration_of};
+use super::link::LinkError;
 use super::link_watch::LinkWatch;
 use super::log_start::sync_and_report;
 use super::repair::repair;
@@ -41,6 +42,9 @@ const RETRY_AFTER_MAX: Duration = Duration::from_secs(1);
 /// `max.wait.ms` of a fetch while another task truncates or commits a log, because only the next fetch can name that
 /// partition. A guess: fifty fetches a second while the task waits for compaction or for free space.
 const WAIT_WHILE_WORKING_MS: i32 = 20;
+
+/// How long the other partitions of a response wait for logs that open. A guess: a few opens on a cloud disk.
+const OPEN_WAIT_MAX: Duration = Duration::from_millis(50);
 
 /// From this size on, the records of a new replica bypass the journal. Smaller responses cost the journal less than a segment's fsync
 /// would cost the disk. A guess.
@@ -69,6 +73,10 @@ pub(super) async fn run(shard: Rc<Shard>, fetcher: Rc<Fetcher>) {
                 if reactor::now().saturating_since(began) > RETRY_AFTER_MAX {
                     pause = RETRY_AFTER; // the session worked for a while
                 }
+                fetcher.link.set(match (&error, fetcher.link.get()) {
+                    (FetchError::Link(LinkError::Lost(_)), LinkState::Works) => LinkState::Closed,
+                    _ => LinkState::Broken,
+                });
                 let _woken_or_late = reactor::timeout(pause, fetcher.wake.notified()).await;
                 pause = (pause * 2).min(RETRY_AFTER_MAX);
             }
@@ -84,6 +92,7 @@ async fn follow_leader(
 ) -> Result<(), FetchError> {
     let mut session = LeaderSession::begin(shard, fetcher).await?;
     if fetcher.is_empty() {
+        fetcher.link.set(LinkState::Works);
         watch.works();
     }
     fetcher.begin_session();
@@ -225,100 +234,140 @@ struct Appended<C> {
 
 /// Handles a response. When this returns, the appended records are on disk, unless it is full.
 async fn handle_response(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, answer: ReplicaFetchResponse) {
-    let mut appended = Vec::new();
+    fetcher.link.set(LinkState::Works);
+    let (mut appended, mut closed) = (Vec::new(), Vec::new());
     for fetched in answer.partitions {
-        let key = TopicIdPartition::new(fetched.topic_id, PartitionId(fetched.index));
-        let tier = fetched.remote_tier.as_deref().and_then(RemoteTier::parse);
-        let complete_tier = tier.filter(|tier| tier.is_complete(Offset(fetched.log_start_offset)));
-        let Some(partition) = open(shard, fetcher, &key, &fetched, complete_tier).await else {
-            continue;
-        };
-        if let Some(tier) = complete_tier {
-            partition.follow_remote_tier(tier);
+        let key = key_of(&fetched);
+        if fetched.error == ErrorCode::FencedLeaderEpoch {
+            // The image that ends this epoch starts the next fetch.
+            if fetcher.with_current(&key, |_| ()).is_some() {
+                shard.replication.fetchers.unfollow(&key);
+                shard.replication.transfers.wake();
+            }
+        } else if let Some(partition) = shard.partitions.opened(&key) {
+            appended.extend(handle_partition(shard, fetcher, partition, fetched).await);
+        } else if needs_open_log(shard, fetcher, &fetched) {
+            closed.push(fetched);
         }
-        let result = to_fetched(&partition, &fetched, tier);
-        let decided = fetcher.with_current(&key, |follower| {
-            follower.handle_fetched(reactor::now(), &result, &partition.log);
-            (follower.poll_action(), follower.leader_epoch())
-        });
-        let Some((action, epoch)) = decided else { continue };
-        match action {
-            None => {
-                tracing::debug!(topic = %partition.topic, partition = key.partition.0, error = fetched.error.name(),
-                    "the leader returned an error");
-                fetcher.mark_changed(&key);
-            }
-            // The follower asks again after each pause, because the leader's log start may free the space that it lacks.
-            Some(
-                FollowerAction::Append {
-                    high_watermark,
-                    log_start,
-                }
-                | FollowerAction::StartOverWith {
-                    high_watermark,
-                    log_start,
-                    ..
-                },
-            ) if !has_room(shard, fetcher, &partition, &fetched.records) => {
-                partition.follow_watermarks(epoch, high_watermark, log_start);
-                sync_and_report(shard, fetcher, &partition);
-                fetcher.with(&key, |follower| {
-                    follower.handle_log(&partition.log);
-                    follower.handle_failed(reactor::now());
-                });
-            }
-            Some(FollowerAction::Append {
-                high_watermark,
-                log_start,
-            }) => {
-                let watermarks = (high_watermark, log_start);
-                appended.extend(append(
-                    shard,
-                    fetcher,
-                    partition,
-                    epoch,
-                    (fetched.records, fetched.growth_bytes),
-                    watermarks,
-                ));
-            }
-            Some(FollowerAction::Commit) => {
-                let commit = partition.log.commit(partition.log.end_offset());
-                await_commit(shard, fetcher, &partition, commit, |_| ()).await;
-            }
-            Some(FollowerAction::StartAtTieredEnd) => {
-                let log_start = result.log_start;
-                if result.refusal == Some(Refusal::OffsetMovedToTieredStorage) {
-                    // The logs do not diverge. DeleteRecords must not wait for the bucket.
-                    partition.follow_watermarks(epoch, result.high_watermark, log_start);
-                    sync_and_report(shard, fetcher, &partition);
-                }
-                if let Some(tier) = tier {
-                    let topic = partition.topic.clone();
-                    let bootstrap = Bootstrap {
-                        key,
-                        topic,
-                        epoch,
-                        log_start,
-                        tier,
-                    };
-                    bootstrap.spawn(shard, fetcher);
-                }
-            }
-            // In its own task: it may wait for compaction or another user of the log, and must not delay the
-            // other partitions.
-            Some(action) => {
-                // Other actions need no records, and must not keep the whole response in memory.
-                let records = match action {
-                    FollowerAction::StartOverWith { .. } => fetched.records,
-                    _ => BytesMut::new(),
-                };
-                spawn_repair(shard, fetcher, partition, epoch, action, records);
-            }
+    }
+    if !closed.is_empty() {
+        let opens = closed
+            .iter()
+            .map(|fetched| async { shard.partition(&key_of(fetched)).await });
+        let _opened_or_late = reactor::timeout(OPEN_WAIT_MAX, reactor::join_all(opens)).await;
+    }
+    for fetched in closed {
+        match shard.partitions.opened(&key_of(&fetched)) {
+            Some(partition) => appended.extend(handle_partition(shard, fetcher, partition, fetched).await),
+            None => fetch_when_open(shard, fetcher, key_of(&fetched)),
         }
     }
     for done in appended {
         commit(shard, fetcher, done).await;
     }
+}
+
+fn key_of(fetched: &ReplicaFetchedPartition) -> TopicIdPartition {
+    TopicIdPartition::new(fetched.topic_id, PartitionId(fetched.index))
+}
+
+/// The leader's remote part, and the same if it is complete.
+fn tiers_of(fetched: &ReplicaFetchedPartition) -> (Option<RemoteTier>, Option<RemoteTier>) {
+    let tier = fetched.remote_tier.as_deref().and_then(RemoteTier::parse);
+    (
+        tier,
+        tier.filter(|tier| tier.is_complete(Offset(fetched.log_start_offset))),
+    )
+}
+
+/// Handles one item of a response. Returns its records if they are appended, and their commit has begun.
+async fn handle_partition(
+    shard: &Rc<Shard>,
+    fetcher: &Rc<Fetcher>,
+    partition: Rc<Partition>,
+    fetched: ReplicaFetchedPartition,
+) -> Option<Appended<impl Future<Output = Result<(), DiskFault>> + use<>>> {
+    let (key, (tier, complete_tier)) = (partition.id, tiers_of(&fetched));
+    if !fetched.records.is_empty() {
+        partition.mark_used();
+    }
+    if let Some(tier) = complete_tier {
+        partition.follow_remote_tier(tier);
+    }
+    let result = to_fetched(&partition, &fetched, tier);
+    let decided = fetcher.with_current(&key, |follower| {
+        follower.handle_fetched(reactor::now(), &result, &partition.log);
+        (follower.poll_action(), follower.leader_epoch())
+    });
+    let (action, epoch) = decided?;
+    match action {
+        None => {
+            tracing::debug!(topic = %partition.topic, partition = key.partition.0, error = fetched.error.name(),
+                    "the leader returned an error");
+            fetcher.mark_changed(&key);
+        }
+        // The follower asks again after each pause, because the leader's log start may free the space that it lacks.
+        Some(
+            FollowerAction::Append {
+                high_watermark,
+                log_start,
+            }
+            | FollowerAction::StartOverWith {
+                high_watermark,
+                log_start,
+                ..
+            },
+        ) if !has_room(shard, fetcher, &partition, &fetched.records) => {
+            partition.follow_watermarks(epoch, high_watermark, log_start);
+            sync_and_report(shard, fetcher, &partition);
+            fetcher.with(&key, |follower| {
+                follower.handle_log(&partition.log);
+                follower.handle_failed(reactor::now());
+            });
+        }
+        Some(FollowerAction::Append {
+            high_watermark,
+            log_start,
+        }) => {
+            let watermarks = (high_watermark, log_start);
+            let records = (fetched.records, fetched.growth_bytes);
+            return append(shard, fetcher, partition, epoch, records, watermarks);
+        }
+        Some(FollowerAction::Commit) => {
+            let commit = partition.log.commit(partition.log.end_offset());
+            await_commit(shard, fetcher, &partition, commit, |_| ()).await;
+        }
+        Some(FollowerAction::StartAtTieredEnd) => {
+            let log_start = result.log_start;
+            if result.refusal == Some(Refusal::OffsetMovedToTieredStorage) {
+                // The logs do not diverge. DeleteRecords must not wait for the bucket.
+                partition.follow_watermarks(epoch, result.high_watermark, log_start);
+                sync_and_report(shard, fetcher, &partition);
+            }
+            if let Some(tier) = tier {
+                let topic = partition.topic.clone();
+                let bootstrap = Bootstrap {
+                    key,
+                    topic,
+                    epoch,
+                    log_start,
+                    tier,
+                };
+                bootstrap.spawn(shard, fetcher);
+            }
+        }
+        // In its own task: it may wait for compaction or another user of the log, and must not delay the
+        // other partitions.
+        Some(action) => {
+            // Other actions need no records, and must not keep the whole response in memory.
+            let records = match action {
+                FollowerAction::StartOverWith { .. } => fetched.records,
+                _ => BytesMut::new(),
+            };
+            spawn_repair(shard, fetcher, partition, epoch, action, records);
+        }
+    }
+    None
 }
 
 /// Whether the disk has room for the records. Logs when the partition pauses for that reason, and when it continues.
@@ -389,42 +438,43 @@ fn spawn_repair(
     .detach();
 }
 
-/// The partition of a response item. Opens a closed log only if there are records, or other work on the log.
-async fn open(
-    shard: &Rc<Shard>,
-    fetcher: &Rc<Fetcher>,
-    key: &TopicIdPartition,
-    fetched: &ReplicaFetchedPartition,
-    tier: Option<RemoteTier>,
-) -> Option<Rc<Partition>> {
-    if let Some(partition) = shard.partitions.opened(key) {
-        if !fetched.records.is_empty() {
-            partition.mark_used();
-        }
-        return Some(partition);
-    }
+/// Whether a response item has records, or other work on the log. Otherwise the log stays closed, and only its high watermark rises.
+fn needs_open_log(shard: &Shard, fetcher: &Fetcher, fetched: &ReplicaFetchedPartition) -> bool {
+    let (key, (_, tier)) = (key_of(fetched), tiers_of(fetched));
     let has_watermarks_only =
         fetched.error.is_ok() && fetched.records.is_empty() && fetched.diverging_epoch.is_none();
     let has_records_to_delete = fetcher
-        .with_current(key, |follower| {
+        .with_current(&key, |follower| {
             fetched.log_start_offset > follower.position().log_start.0
         })
         .unwrap_or(false);
-    let has_new_part = tier.is_some_and(|tier| tier.is_news_to(shard.partitions.known_remote_part(key)));
-    if has_watermarks_only && !has_records_to_delete && !has_new_part {
+    let has_new_part = tier.is_some_and(|tier| tier.is_news_to(shard.partitions.known_remote_part(&key)));
+    let is_needed = !has_watermarks_only || has_records_to_delete || has_new_part;
+    if !is_needed {
         shard
             .partitions
-            .raise_high_watermark(key, Offset(fetched.high_watermark));
-        return None;
+            .raise_high_watermark(&key, Offset(fetched.high_watermark));
     }
-    match shard.partition(key).await {
-        Ok(partition) => Some(partition),
-        Err(code) => {
-            tracing::debug!(partition = key.partition.0, ?code, "cannot open a follower's log");
-            fetcher.with(key, |follower| follower.handle_failed(reactor::now()));
-            None
+    is_needed
+}
+
+/// Pauses a partition until its log is open. The other partitions continue, and this one gets its records again.
+fn fetch_when_open(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, key: TopicIdPartition) {
+    let (shard, fetcher, number) = (shard.clone(), fetcher.clone(), fetcher.number_of(&key));
+    fetcher.with(&key, |follower| follower.handle_failed(reactor::now()));
+    fetcher.work_begins();
+    reactor::spawn(async move {
+        match shard.partition(&key).await {
+            Ok(partition) if fetcher.number_of(&key) == number && fetcher.is_paused(&key) => {
+                fetcher.with(&key, |follower| follower.handle_log(&partition.log));
+            }
+            Ok(_) => {}
+            Err(code) => tracing::debug!(partition = key.partition.0, ?code, "cannot open a follower's log"),
         }
-    }
+        fetcher.work_ends();
+        fetcher.wake.notify_one();
+    })
+    .detach();
 }
 
 fn to_fetched(
@@ -460,10 +510,11 @@ fn to_fetched(
         }),
         first_batch: first_batch.map(|header| (header.base_offset(), header.leader_epoch())),
         tiered,
-        purge: fetched.purge.map(|(below, id)| Purge {
+        purge: fetched.purge.map(|(below, id, _)| Purge {
             below: Offset(below),
             id,
         }),
+        cleaned: Offset(fetched.purge.map_or(0, |(.., cleaned)| cleaned)),
     }
 }
 

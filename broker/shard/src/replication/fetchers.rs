@@ -11,7 +11,7 @@ use reactor::Instant;
 use reactor::sync::Notify;
 use types::{BrokerId, LeaderEpoch, Offset, TopicIdPartition};
 
-use super::followed_partitions::doubting;
+use super::followed_partitions::{Position, doubting};
 use super::leader_session::Purpose;
 use super::throttles::Turns;
 use super::{fetcher, follower_throttle};
@@ -27,6 +27,16 @@ pub struct Fetchers {
 
 /// A leading broker, and the purpose of the connection to it.
 type Source = (BrokerId, Purpose);
+
+/// Whether a replica gets further records from a leader.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum FetchProgress {
+    Fetching,
+    /// The link is broken, or the last response had an error.
+    Failed,
+    /// The replica does not follow that leader, or the leader has said that its epoch is over.
+    Ended,
+}
 
 impl Fetchers {
     /// Fetches a partition from `leader` from now on, and from no other broker.
@@ -102,6 +112,17 @@ impl Fetchers {
             .is_some_and(|entry| entry.follower.leader_epoch() >= epoch)
     }
 
+    pub(super) fn progress(&self, key: &TopicIdPartition, leader: BrokerId) -> FetchProgress {
+        let Some(fetcher) = self.fetcher_of(key).filter(|fetcher| fetcher.leader == leader) else {
+            return FetchProgress::Ended;
+        };
+        // A follower also pauses while another task opens its log.
+        match fetcher.link.get() == LinkState::Broken || (fetcher.is_paused(key) && !fetcher.is_working()) {
+            true => FetchProgress::Failed,
+            false => FetchProgress::Fetching,
+        }
+    }
+
     fn fetcher_of(&self, key: &TopicIdPartition) -> Option<Rc<Fetcher>> {
         let source = *self.source_of.borrow().get(key)?;
         self.by_source.borrow().get(&source).cloned()
@@ -171,9 +192,19 @@ pub struct Fetcher {
     /// Number of logs that other tasks truncate or commit.
     working: Cell<usize>,
     pub(super) wake: Notify,
+    pub(super) link: Cell<LinkState>,
     is_stopped: Cell<bool>,
     /// Number of entries so far.
     added: Cell<u64>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum LinkState {
+    Works,
+    /// The connection was closed, and the next one may work.
+    Closed,
+    /// A fetch has timed out, or the leader takes no connection.
+    Broken,
 }
 
 struct Entry {
@@ -203,6 +234,7 @@ impl Fetcher {
             session_count: Cell::new(0),
             working: Cell::new(0),
             wake: Notify::new(),
+            link: Cell::new(LinkState::Works),
             is_stopped: Cell::new(false),
             added: Cell::new(0),
         }
@@ -276,6 +308,11 @@ impl Fetcher {
     /// No producer waits for a new replica before it is in the ISR.
     pub(super) fn may_delay_producers(&self) -> bool {
         self.purpose != Purpose::CatchUp || !self.leaving.borrow().is_empty()
+    }
+
+    pub(super) fn is_paused(&self, key: &TopicIdPartition) -> bool {
+        let state = self.entries.borrow().get(key).map(|entry| entry.follower.state());
+        matches!(state, Some(FollowerState::Paused { .. }))
     }
 
     pub(super) fn is_stopped(&self) -> bool {
@@ -373,10 +410,12 @@ impl Fetcher {
         }
         // A partition that was removed and added again since the last fetch is in both lists. It must stay in
         // the session.
-        if !forgotten.is_empty() && !named.is_empty() {
-            forgotten.retain(|key| !named.iter().any(|partition| partition.partition == *key));
-        }
         named.sort_unstable_by_key(|partition| partition.partition);
+        forgotten.retain(|key| {
+            named
+                .binary_search_by_key(key, |partition| partition.partition)
+                .is_err()
+        });
         forgotten.sort_unstable();
         (named, forgotten)
     }
@@ -483,21 +522,30 @@ impl Shard {
         })
     }
 
-    /// Whether a follower at this position needs no response: it is in the ISR, and the closed log ends
-    /// there.
+    /// Whether this broker leads in the follower's epoch.
+    pub(super) fn leads_in(&self, key: &TopicIdPartition, position: &Position) -> bool {
+        let image = self.image();
+        image
+            .partition(key.topic_id, key.partition)
+            .is_some_and(|partition| {
+                partition.leader == Some(self.node.id) && partition.leader_epoch.0 == position.leader_epoch
+            })
+    }
+
+    /// Whether a follower at this position needs no response: the closed log ends there, and the follower is in the ISR or cannot join it.
     pub(super) fn needs_no_response(
         &self,
         key: &TopicIdPartition,
-        replica: i32,
-        position: &super::followed_partitions::Position,
+        replica: BrokerId,
+        position: &Position,
     ) -> bool {
         let image = self.image();
         let Some(partition) = image.partition(key.topic_id, key.partition) else {
             return false;
         };
-        partition.leader == Some(self.node.id)
-            && partition.leader_epoch.0 == position.leader_epoch
-            && partition.isr.contains(&BrokerId(replica))
+        let is_inactive = || image.broker(replica).is_some_and(|broker| !broker.is_active());
+        self.leads_in(key, position)
+            && (partition.isr.contains(&replica) || is_inactive())
             && self.partitions.known_end(key)
                 == Some((
                     Offset(position.offset),

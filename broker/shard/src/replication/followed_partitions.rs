@@ -18,6 +18,7 @@ use types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, Timestamp, To
 
 use super::leader_session::REPAIR_SUFFIX;
 use super::leader_throttle::ThrottledRead;
+use super::leader_transfer::{self, FormerLeader};
 use super::signal::Signal;
 use super::throttles::Turns;
 use crate::fetch::read::PartitionRead;
@@ -204,6 +205,13 @@ impl Followers {
         }
     }
 
+    /// Another broker leads the partition. Its followers here get their last answers: see [`leader_transfer`].
+    pub fn leadership_lost(&self, key: &TopicIdPartition) {
+        for followed in self.by_fetcher.borrow().values() {
+            followed.records_available(key);
+        }
+    }
+
     /// The cluster image has changed: the held partitions can be checked again.
     pub fn metadata_changed(&self) {
         for followed in self.all() {
@@ -323,13 +331,9 @@ impl FollowedPartitions {
                 }
                 self.watermarks_changed(&key);
             }
-            None => {
-                if self.open_if_needed(shard, &key, &position) {
-                    self.awaiting_metadata.borrow_mut().insert(key);
-                } else if shard.partitions.known_remote_part(&key).is_some() {
-                    self.watermarks_changed(&key);
-                }
-            }
+            None if !shard.needs_no_response(&key, self.replica, &position) => self.records_available(&key),
+            None if shard.partitions.known_remote_part(&key).is_some() => self.watermarks_changed(&key),
+            None => {}
         }
     }
 
@@ -353,28 +357,6 @@ impl FollowedPartitions {
             followed.records_available(&key);
         })
         .detach();
-    }
-
-    /// Opens a closed log if it may have data for the follower. Returns whether it may. Fetches for other
-    /// partitions do not wait: the partition becomes ready when it is open.
-    fn open_if_needed(&self, shard: &Rc<Shard>, key: &TopicIdPartition, position: &Position) -> bool {
-        if shard.needs_no_response(key, self.replica.0, position) {
-            return false;
-        }
-        if shard.partitions.has(key) {
-            let (shard, key) = (shard.clone(), *key);
-            reactor::spawn(async move {
-                if let Err(code) = shard.visit(&key).await {
-                    tracing::debug!(
-                        partition = key.partition.0,
-                        ?code,
-                        "cannot open a log that a follower fetches"
-                    );
-                }
-            })
-            .detach();
-        }
-        true
     }
 
     fn has_data(&self, partition: &Partition, position: &Position) -> bool {
@@ -530,7 +512,7 @@ impl FollowedPartitions {
         // The follower has the whole log, so the local log start does not matter to it.
         let local_start = Offset(position.log_start);
         shard
-            .needs_no_response(key, self.replica.0, position)
+            .needs_no_response(key, self.replica, position)
             .then_some((read, Some(RemoteTier { local_start, part })))
     }
 
@@ -541,23 +523,43 @@ impl FollowedPartitions {
         position: &Position,
         left: u32,
     ) -> ReadResult {
-        let Some(partition) = shard.partitions.opened(key) else {
-            return if self.open_if_needed(shard, key, position) {
-                ReadResult::AwaitMetadata
-            } else {
-                ReadResult::Nothing
-            };
+        let opened = shard.partitions.opened(key);
+        let former = match opened.as_ref().is_some_and(|partition| partition.leads()) {
+            true => None,
+            false => leader_transfer::answer(shard, key, self.replica, position),
+        };
+        let tail_end = match former {
+            Some(FormerLeader::Fenced) => {
+                return ReadResult::Found(PartitionRead::refused(ErrorCode::FencedLeaderEpoch));
+            }
+            Some(FormerLeader::ServesUpTo(end)) => Some(end),
+            None => None,
+        };
+        let Some(partition) = opened else {
+            if shard.needs_no_response(key, self.replica, position) {
+                return ReadResult::Nothing;
+            }
+            // A follower that has a newer image must not make thousands of idle logs open.
+            if tail_end.is_some() || shard.leads_in(key, position) {
+                open(shard, *key);
+            }
+            return ReadResult::AwaitMetadata;
         };
         if !shard.node.log_dirs.get(partition.dir()).is_online() {
             return ReadResult::Found(PartitionRead::refused(ErrorCode::KafkaStorageError));
         }
         // Wait until both brokers have the same metadata. Then either the follower fetches with a new epoch,
         // or our role changes.
-        if !self.acknowledge(&partition, position) {
+        if tail_end.is_none() && !self.acknowledge(&partition, position) {
             return ReadResult::AwaitMetadata;
         }
         let mut read = watermarks(&partition);
+        let from = Offset(position.offset);
         match diverging(&partition, position) {
+            // A former leader may have lost records since, and must not make anybody truncate.
+            found if tail_end.is_some() && (found != Ok(None) || !has_offset(&partition, from)) => {
+                return ReadResult::Found(PartitionRead::refused(ErrorCode::FencedLeaderEpoch));
+            }
             Ok(None) => {}
             Ok(diverging) => {
                 return ReadResult::Found(PartitionRead { diverging, ..read });
@@ -570,8 +572,10 @@ impl FollowedPartitions {
             return ReadResult::Nothing;
         }
         let mut max_bytes = position.max_bytes.unsigned_abs();
-        let end = partition.log.end_offset();
-        let from = Offset(position.offset);
+        let end = partition
+            .log
+            .end_offset()
+            .min(tail_end.unwrap_or(Offset(i64::MAX)));
         let throttled = ThrottledRead::of(shard, &partition, self.replica, from);
         if let Some(throttled) = &throttled {
             match throttled.max_bytes(&self.turns, max_bytes) {
@@ -582,6 +586,15 @@ impl FollowedPartitions {
         let slice = partition
             .log
             .read_within(ReadFrom::Memory, from, left.min(max_bytes), end, true);
+        // A new copy of a mirror has committed nothing at first, and its followers must discard their logs all the same.
+        let purge = match partition.is_mirror() {
+            true => partition.log.last_purge().filter(|purge| from < purge.below),
+            false => partition.log.purge_beyond(from),
+        };
+        let purge = purge.map(|purge| {
+            let cleaned = partition.log.cleaned_offset().unwrap_or(Offset::ZERO);
+            Box::new((purge.below.0, purge.id, cleaned.0))
+        });
         // A repair gets the error instead: it would truncate intact records for an empty batch.
         if matches!(slice, Err(ReadError::Damaged { .. }))
             && !self.is_repair
@@ -589,6 +602,7 @@ impl FollowedPartitions {
         {
             read.bytes = batch.len() as u32; // a header, and at most a marker
             read.records = vec![SendChunk::Bytes(batch)];
+            read.purge = purge;
             return ReadResult::Found(read);
         }
         match slice {
@@ -602,8 +616,7 @@ impl FollowedPartitions {
                 if let Some(throttled) = &throttled {
                     read.growth_bytes = throttled.charge(&self.turns, slice.bytes);
                 }
-                let purge = partition.log.purge_beyond(from);
-                read.purge = purge.map(|purge| Box::new((purge.below.0, purge.id)));
+                read.purge = purge;
                 read.records = slice.pieces;
                 read.bytes = slice.bytes;
             }
@@ -624,6 +637,21 @@ impl FollowedPartitions {
     }
 }
 
+/// Fetches for other partitions do not wait: the partition becomes ready when it is open.
+fn open(shard: &Rc<Shard>, key: TopicIdPartition) {
+    let shard = shard.clone();
+    reactor::spawn(async move {
+        if let Err(code) = shard.visit(&key).await {
+            tracing::debug!(
+                partition = key.partition.0,
+                ?code,
+                "cannot open a log that a follower fetches"
+            );
+        }
+    })
+    .detach();
+}
+
 enum ReadResult {
     Nothing,
     AwaitMetadata,
@@ -631,6 +659,10 @@ enum ReadResult {
     /// A header or index page must be read from disk first.
     Absent(Absent),
     Found(PartitionRead),
+}
+
+fn has_offset(partition: &Partition, offset: Offset) -> bool {
+    (partition.log.local_start_offset()..partition.log.end_offset()).contains(&offset)
 }
 
 fn watermarks(partition: &Partition) -> PartitionRead {

@@ -22,6 +22,7 @@ mod isr_changes;
 mod last_copy;
 mod leader_session;
 mod leader_throttle;
+pub(crate) mod leader_transfer;
 mod link;
 mod link_watch;
 mod log_reports;
@@ -64,6 +65,7 @@ pub struct Replication {
     /// Followers of this shard's partitions.
     pub followers: Followers,
     pub fetchers: Fetchers,
+    pub(crate) transfers: leader_transfer::LeaderTransfers,
     bootstraps: bootstrap::Bootstraps,
     credit: room::Credit,
     pub recoveries: recoveries::Recoveries,
@@ -76,6 +78,7 @@ pub struct Replication {
 /// Starts the tasks that run as long as the shard.
 pub fn start(shard: &Rc<Shard>) {
     reactor::spawn(isr_changes::run(shard.clone())).detach();
+    reactor::spawn(leader_transfer::run(shard.clone())).detach();
     reactor::spawn(log_reports::run(shard.clone())).detach();
     reactor::spawn(check_follower_lag(shard.clone())).detach();
 }

@@ -60,6 +60,8 @@ pub enum Change<'a> {
         purge: Purge,
         start: Offset,
     },
+    /// See [`engine::log::Log::continue_after`].
+    ContinueAfter(Purge),
     /// See [`engine::log::Log::start_over_at_tiered_end`]. `indexes` are those of the segment that ends at `part.end`.
     AtTieredEnd {
         start: Offset,
@@ -96,6 +98,7 @@ pub async fn repair(
             kept.map_err(|error| RepairError::LastCopy(Box::new(error)))?;
             Change::AfterPurge { purge, start }
         }
+        FollowerAction::ContinueAfter(purge) => Change::ContinueAfter(purge),
         FollowerAction::Append { .. } | FollowerAction::Commit | FollowerAction::StartAtTieredEnd => {
             return Ok(());
         }
@@ -133,11 +136,21 @@ pub async fn apply(
     let log = &partition.log;
     let (end, high_watermark) = (log.end_offset(), log.high_watermark());
     let had_records = log.start_offset() < end;
+    shard.replication.transfers.drop_tail(&partition.id);
     let truncated_to = change_log(shard, partition, change).await?;
     let (topic, index) = (&partition.topic, partition.id.partition);
+    // Records below the high watermark are fetched again.
+    let lost_count = partition.truncate_leader_acks(truncated_to.max(high_watermark));
+    if lost_count > 0 {
+        let lost = &shard.metrics.unreplicated_records_lost;
+        lost.set(lost.get() + lost_count);
+        tracing::warn!(%topic, partition = index.0, from = %truncated_to, lost_count, "records of acks=1 are lost: the new leader lacks them");
+    }
     if let Change::AfterPurge { purge, .. } = change {
         tracing::info!(%topic, partition = index.0, %end, purged_below = %purge.below,
             "copying the whole log: the leader has removed tombstones or markers that this replica lacks");
+    } else if let Change::ContinueAfter(_) = change {
+        tracing::debug!(%topic, partition = index.0, %end, %truncated_to, "the copy continues with another purge");
     } else if had_records && truncated_to < high_watermark {
         tracing::warn!(%topic, partition = index.0, %end, %high_watermark, %truncated_to,
             "truncated committed records: they are damaged here, or the leader lacks them after an unclean election");
@@ -175,7 +188,8 @@ pub(super) async fn change_log(
     shard.moves.truncation_begins(&partition.id);
     let log = &partition.log;
     let end = match change {
-        Change::TruncateTo(to) => log.truncate(to).await?,
+        Change::TruncateTo(to) => log.truncate_diverged(to).await?,
+        Change::ContinueAfter(purge) => log.continue_after(purge).await?,
         Change::StartOverAt(start) => log.start_over(start).await?,
         Change::AfterPurge { purge, start } => log.start_over_after(purge, start).await?,
         Change::AtTieredEnd { start, part, indexes } => {

@@ -7,7 +7,7 @@ use node::log_dirs::{ClosedPartition, LastState};
 use types::{ErrorCode, Offset, Timestamp, TopicIdPartition};
 
 use super::Shard;
-use super::image_changes::apply_newest_image;
+use super::image_changes::apply_after_truncation;
 use super::maintenance::{clean_partition, retain_partition, scrub_partition, scrub_rules};
 use super::open_queue::OpenQueue;
 use super::opening::open_for_queue;
@@ -120,7 +120,7 @@ async fn close(shard: &Rc<Shard>, key: &TopicIdPartition, may: impl Fn(&Partitio
         // needed.
         partition.mark_used(); // so that the next attempt does not follow within a second
         queue.open(partition.clone());
-        return apply_newest_image(shard, partition);
+        return apply_after_truncation(shard, partition);
     }
     drop(partition);
     {

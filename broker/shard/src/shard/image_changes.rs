@@ -1,12 +1,9 @@
 //! Applies cluster images: the only place where the partitions of a running shard change.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
-use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use engine::directory::closed_log;
 use futures_util::StreamExt;
 use futures_util::stream;
 use metadata::controller::{InternalTopic, LeadershipChange, all_report_logs};
@@ -17,12 +14,13 @@ use node::log_dirs::ClosedPartition;
 use node::log_dirs::{DirIndex, FoundPartitions};
 use types::{BrokerId, DirectoryId, PartitionId, ProducerId, TopicIdPartition};
 
+use super::deletion;
 use super::directory_reports;
 use super::empty_replica;
 use super::partitions::{OPENING_AT_ONCE, Slot};
 use super::{Shard, ShardId, marked_moves, marks};
 use crate::partition::Partition;
-use crate::replication::damage;
+use crate::replication::{damage, leader_transfer};
 use crate::shard::topic_config;
 
 /// Adds every partition of `image` that this shard owns. This needs no I/O: logs open at their first use.
@@ -128,10 +126,9 @@ fn add(shard: &Shard, key: TopicIdPartition, closed: Option<ClosedPartition>) {
     slots.insert(key, Slot::found(closed));
 }
 
-/// Applies the changes of a new image. New partitions wait for their first use. Deleted partitions are gone
-/// when this returns.
-#[reactor::boxed(?Send)]
-pub async fn apply(shard: &Rc<Shard>, image: Arc<ClusterImage>, delta: &Delta) {
+/// Applies the changes of a new image. It waits for no disk: new partitions open at their first use, and the folders of deleted ones are
+/// renamed in the background.
+pub fn apply(shard: &Rc<Shard>, image: Arc<ClusterImage>, delta: &Delta) {
     let before = shard.cluster.set_image(image.clone(), delta);
     shard.authorization.follow(image.acls());
     if delta.security
@@ -141,7 +138,7 @@ pub async fn apply(shard: &Rc<Shard>, image: Arc<ClusterImage>, delta: &Delta) {
     }
     let may_have_marks = marks::follow(shard, &image, delta);
     for topic in delta.topics_deleted.values() {
-        delete(shard, topic).await;
+        deletion::delete_topic(shard, &before, topic);
     }
     shard.coordinators.on_image(&image, delta);
     for (id, change) in &delta.topics {
@@ -150,7 +147,11 @@ pub async fn apply(shard: &Rc<Shard>, image: Arc<ClusterImage>, delta: &Delta) {
             add_new(shard, topic, *index);
         }
         for index in &change.partitions_changed {
-            change_partition(shard, &image, topic, *index).await;
+            let key = TopicIdPartition::new(*id, *index);
+            if shard.owner(&key) == shard.id() {
+                leader_transfer::begin(shard, &before, topic, key);
+                change_partition(shard, &image, topic, key);
+            }
         }
     }
     if !delta.brokers.is_empty() {
@@ -178,6 +179,7 @@ pub async fn apply(shard: &Rc<Shard>, image: Arc<ClusterImage>, delta: &Delta) {
         marked_moves::follow(shard);
     }
     shard.image_changed.notify_waiters();
+    shard.replication.transfers.wake();
     shard.replication.followers.metadata_changed();
     let followers = new_followers(shard.node.id, &before, &image, delta);
     shard
@@ -271,25 +273,29 @@ fn follow_leader(shard: &Rc<Shard>, key: TopicIdPartition, partition: &Partition
 }
 
 /// Applies a change of the partition's leader, replicas or ISR.
-async fn change_partition(
-    shard: &Rc<Shard>,
-    image: &ClusterImage,
-    topic: &Arc<TopicImage>,
-    index: PartitionId,
-) {
-    let key = TopicIdPartition::new(topic.id, index);
+fn change_partition(shard: &Rc<Shard>, image: &ClusterImage, topic: &TopicImage, key: TopicIdPartition) {
+    let index = key.partition;
     let Some(partition) = topic.partitions.get(&index) else {
         return;
     };
-    if shard.owner(&key) != shard.id() {
+    let transfers = &shard.replication.transfers;
+    // The end of the transfer applies the newest image.
+    if transfers.followed_epoch(&key).is_some() {
         return;
     }
     shard.replication.role_changes.note(key);
+    if partition.leader != Some(shard.node.id) {
+        shard.replication.followers.leadership_lost(&key);
+    }
     if !is_replica(shard, partition) {
         // A reassignment removed the replica from this broker.
         shard.replication.fetchers.unfollow(&key);
-        if shard.partitions.has(&key) {
-            delete_partitions(shard, topic, [index].into_iter()).await;
+        if transfers.has_tail(&key) {
+            if let Some(opened) = shard.partitions.opened(&key) {
+                give_role(shard, image, &opened, partition);
+            }
+        } else if shard.partitions.has(&key) {
+            deletion::delete_replica(shard, topic, index);
         }
         return;
     }
@@ -298,13 +304,13 @@ async fn change_partition(
         return;
     }
     if let Some(dir) = empty_replica::reassigned_place(shard, &key, partition) {
-        return recreate(shard, topic, key, dir).await;
+        return recreate(shard, topic, key, dir);
     }
     start_empty(shard, key, topic, partition);
     // A closed log takes its new role when it opens.
     if let Some(opened) = shard.partitions.opened(&key) {
         if opened.is_truncating() {
-            return apply_newest_image(shard, opened);
+            return apply_after_truncation(shard, opened);
         }
         opened.log.set_replicated(damage::can_repair(image, partition));
         // Another broker may have led in between, and its coordinator may have written records.
@@ -325,7 +331,7 @@ async fn change_partition(
 
 fn give_role(shard: &Shard, image: &ClusterImage, opened: &Rc<Partition>, partition: &PartitionImage) {
     let minimum = opened.config().min_insync_replicas;
-    opened.take_role(shard.role_facts(image, &opened.topic, partition, minimum));
+    opened.take_role(shard.role_facts(image, &opened.id, &opened.topic, partition, minimum));
     opened.complete_promotion();
 }
 
@@ -333,18 +339,31 @@ fn give_role(shard: &Shard, image: &ClusterImage, opened: &Rc<Partition>, partit
 /// deleted, and it is an image that deletes them. So images do not wait for truncations.
 ///
 /// Also for a log that stays open after callers had to wait for its close: images have passed it by meanwhile.
-pub(super) fn apply_newest_image(shard: &Rc<Shard>, opened: Rc<Partition>) {
+pub(super) fn apply_after_truncation(shard: &Rc<Shard>, opened: Rc<Partition>) {
+    // At once, because the callers that have waited would append in the old role.
+    if !opened.is_truncating() {
+        return apply_newest_image(shard, &[opened.id]);
+    }
     let shard = shard.clone();
-    let change: Pin<Box<dyn Future<Output = ()>>> = Box::pin(async move {
+    let change = async move {
         opened.truncation_ended().await;
-        let (image, id) = (shard.image(), opened.id);
-        if let Some(topic) = image.topic(id.topic_id) {
-            change_partition(&shard, &image, topic, id.partition).await;
-            // Followers may have asked the new leader meanwhile.
-            shard.replication.followers.metadata_changed();
-        }
-    });
+        apply_newest_image(&shard, &[opened.id]);
+    };
     reactor::spawn(change).detach();
+}
+
+/// For partitions that have put a change off.
+pub(crate) fn apply_newest_image(shard: &Rc<Shard>, keys: &[TopicIdPartition]) {
+    let image = shard.image();
+    for key in keys {
+        if let Some(topic) = image.topic(key.topic_id) {
+            change_partition(shard, &image, topic, *key);
+        }
+    }
+    if !keys.is_empty() {
+        // Followers may have asked the new leader meanwhile.
+        shard.replication.followers.metadata_changed();
+    }
 }
 
 /// Starts an empty replica if nothing is left of the old one and another broker leads.
@@ -368,15 +387,10 @@ pub(super) fn start_empty(
 }
 
 /// Gives up a replica that cannot be used, and starts an empty one in the directory that the controller has assigned.
-async fn recreate(shard: &Rc<Shard>, topic: &TopicImage, key: TopicIdPartition, dir: DirIndex) {
+fn recreate(shard: &Rc<Shard>, topic: &TopicImage, key: TopicIdPartition, dir: DirIndex) {
     let path = shard.node.log_dirs.get(dir).path().display();
     tracing::warn!(topic = %topic.name, partition = key.partition.0, dir = %path, "the replica starts empty and copies the records of its leader");
-    delete_partitions(shard, topic, [key.partition].into_iter()).await;
-    // Another image may have been applied meanwhile.
-    let image = shard.image();
-    let Some(topic) = image.topic(key.topic_id).filter(|_| !shard.partitions.has(&key)) else {
-        return;
-    };
+    deletion::delete_replica(shard, topic, key.partition);
     add_new(shard, topic, key.partition);
     if shard.partitions.has(&key) {
         shard.replication.damaged.started_empty(key);
@@ -422,7 +436,7 @@ fn brokers_changed(shard: &Rc<Shard>, image: &ClusterImage, delta: &Delta) {
         let is_touched = partition.replicas.iter().any(|id| delta.brokers.contains(id));
         if is_touched && partition.leader == Some(shard.node.id) {
             match opened.is_truncating() {
-                true => apply_newest_image(shard, opened),
+                true => apply_after_truncation(shard, opened),
                 false => give_role(shard, image, &opened, partition),
             }
         }
@@ -485,98 +499,4 @@ fn add_new(shard: &Rc<Shard>, topic: &TopicImage, index: PartitionId) {
     }
     shard.replication.role_changes.note(key);
     follow_leader(shard, key, partition);
-}
-
-/// Awaited, so that a new topic of the same name does not find the old directories.
-async fn delete(shard: &Rc<Shard>, topic: &TopicImage) {
-    delete_partitions(shard, topic, topic.partitions.keys().copied()).await;
-    shard.partitions.forget_metrics(topic.id);
-}
-
-async fn delete_partitions(
-    shard: &Rc<Shard>,
-    topic: &TopicImage,
-    indexes: impl Iterator<Item = PartitionId>,
-) {
-    let indexes: Vec<PartitionId> = indexes.collect();
-    let mut closed = Vec::new();
-    for &index in &indexes {
-        let key = TopicIdPartition::new(topic.id, index);
-        shard.replication.fetchers.unfollow(&key);
-        shard.replication.damaged.forget(&key);
-        shard.moves.cancel(&key);
-        let slot = shard.partitions.slots.borrow_mut().remove(&key);
-        if slot.is_some() {
-            shard.coordinators.unload(&topic.name, index);
-            shard.replication.role_changes.note(key);
-        }
-        closed.extend(delete_slot(shard, topic, index, slot).await);
-        shard.share_partitions.leave(&key);
-    }
-    // Only now: a log that lacks records must not open.
-    forget_replay(shard, topic, &indexes).await;
-    if closed.is_empty() {
-        return;
-    }
-    let log_config = topic_config::log_config(
-        shard,
-        &topic_config::resolve(shard, &shard.image(), &topic.name),
-        &shard.dynamic(),
-    );
-    if let Err(error) = closed_log::delete(closed, log_config.file_delete_delay_ms).await {
-        tracing::warn!(topic = %topic.name, %error, "cannot delete the topic's logs");
-    }
-}
-
-/// Keeps a replay that waits for space away from partitions that are deleted next.
-async fn forget_replay(shard: &Shard, topic: &TopicImage, indexes: &[PartitionId]) {
-    for (index, dir) in shard.node.log_dirs.iter() {
-        let keys = indexes
-            .iter()
-            .map(|index| TopicIdPartition::new(topic.id, *index));
-        let is_waiting = |key: &TopicIdPartition| dir.replay().has(key) && shard.owner(key) == shard.id();
-        let waiting: Vec<TopicIdPartition> = keys.filter(is_waiting).collect();
-        if !waiting.is_empty() {
-            let dirs = shard.node.log_dirs.clone();
-            reactor::background(move || dirs.get(index).replay().forget(&waiting)).await;
-        }
-    }
-}
-
-/// Returns the partition's directory if it still has to be deleted.
-async fn delete_slot(
-    shard: &Shard,
-    topic: &TopicImage,
-    index: PartitionId,
-    slot: Option<Slot>,
-) -> Option<PathBuf> {
-    let (partition, closed) = match slot? {
-        Slot::Open(partition) => (Some(partition), None),
-        Slot::Queued(queue) => {
-            queue.delete();
-            queue.finished().await;
-            let closed = queue
-                .closed
-                .replace_with(|closed| ClosedPartition::new(closed.dir));
-            (queue.opened(), Some(closed))
-        }
-        Slot::Closed(closed) | Slot::Offline { closed, .. } => (None, Some(closed)),
-        Slot::Lost => return None,
-    };
-    let dirs = &shard.node.log_dirs;
-    if let Some(partition) = partition {
-        dirs.get(partition.dir()).partition_removed();
-        partition.retire();
-        if !dirs.get(partition.dir()).is_online() {
-            partition.log.clone().abandon().await;
-        } else if let Err(error) = partition.log.clone().delete().await {
-            tracing::warn!(topic = %topic.name, partition = index.0, %error, "cannot delete a log");
-        }
-        return None;
-    }
-    let closed = closed?;
-    let dir = dirs.get(closed.dir);
-    dir.partition_removed();
-    (closed.last_state.is_some() && dir.is_online())
-        .then(|| shard.partition_path(closed.dir, &topic.name, index))
 }

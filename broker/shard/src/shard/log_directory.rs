@@ -167,6 +167,14 @@ impl LogDirectory {
         }
     }
 
+    /// Syncs the logs that the journal has on its list.
+    pub async fn checkpoint(&self) {
+        let journal = self.journal.borrow().clone();
+        if let Some(journal) = journal {
+            journal.checkpoint().await;
+        }
+    }
+
     /// Closes the journal after the logs, so that the next start has nothing to replay. Returns whether this
     /// succeeded.
     pub async fn close(&self) -> bool {

@@ -2,6 +2,7 @@
 
 mod clients;
 mod cluster_view;
+mod deletion;
 mod directory_reports;
 mod empty_replica;
 mod failed_creation;
@@ -40,6 +41,7 @@ mod unread;
 pub use clients::{Clients, ConnectClients};
 pub use cluster_view::Endpoint;
 pub use idle::close_if_unused;
+pub(crate) use image_changes::apply_newest_image;
 pub use leader_requests::RemoteLeader;
 pub(crate) use leader_requests::partition_keys;
 pub use mesh::{Mesh, ShardPorts};
@@ -47,7 +49,7 @@ pub use moving::alter_directory;
 pub use partitions::Partitions;
 pub use quota::Quota;
 pub use router::{Router, ShardGone, ShardId};
-pub use run::{Setup, adopt, apply, checkpoints, close, directories_failed, drain, end, run};
+pub use run::{Setup, adopt, apply, checkpoints, close, directories_failed, drain, end, run, serve_tails};
 pub use scatter::{on_owner, scatter};
 pub use shard::{Shard, owner};
 pub use time_slice::TimeSlice;

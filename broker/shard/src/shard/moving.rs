@@ -25,7 +25,7 @@ use uuid::Uuid;
 use super::Shard;
 use super::directory_reports;
 use super::idle::reopen;
-use super::image_changes::apply_newest_image;
+use super::image_changes::apply_after_truncation;
 use super::move_pace::MovePace;
 use super::open_queue::OpenQueue;
 use super::partitions::Slot;
@@ -283,13 +283,13 @@ async fn copy_and_swap(
         Err(MoveError::InUse | MoveError::Cancelled | MoveError::Truncated) => {
             queue.open(partition.clone());
             shard.coordinators.load_opened(shard, &partition);
-            apply_newest_image(shard, partition);
+            apply_after_truncation(shard, partition);
         }
         // The log could not be closed. Some records may only be in the journal.
         Err(MoveError::Log(_)) => {
             shard.disk_failed(&partition);
             queue.open(partition.clone());
-            apply_newest_image(shard, partition);
+            apply_after_truncation(shard, partition);
         }
         _ => {
             shard.disk_failed(&partition);

@@ -24,6 +24,8 @@ use crate::shard::topic_config;
 
 /// How long a log that has lost records waits for its journal and its checkpoint. On a full disk it could be for ever.
 const RESET_TIMEOUT: Duration = Duration::from_secs(5);
+/// The deletion may run on another shard, which cannot wake this one.
+const DELETION_CHECK_EVERY: Duration = Duration::from_millis(10);
 
 /// Why a log could not be opened.
 #[derive(Debug, thiserror::Error)]
@@ -206,12 +208,23 @@ fn if_led(partition: Rc<Partition>) -> Result<Rc<Partition>, ErrorCode> {
 /// Opens the log for the callers in its queue.
 #[reactor::boxed(?Send)]
 pub(super) async fn open_for_queue(shard: Rc<Shard>, key: TopicIdPartition, queue: Rc<OpenQueue>) {
+    await_folder(&shard, &key, &queue).await;
     let _turn = shard.partitions.opening.reserve(1).await;
+    if queue.is_deleted() {
+        return queue.refuse(ErrorCode::UnknownTopicOrPartition);
+    }
     let (dir, last_state) = {
         let closed = queue.closed.borrow();
         (closed.dir, closed.last_state.clone())
     };
     match open(&shard, &key, dir, last_state).await {
+        // The key may belong to a new replica by now. The deletion takes the log from the queue.
+        Ok(partition) if queue.is_deleted() => queue.open(partition),
+        Err(_) if queue.is_deleted() => {
+            // It is unknown how far the open got: there may be a folder now.
+            queue.closed.borrow_mut().last_state.get_or_insert_default();
+            queue.refuse(ErrorCode::UnknownTopicOrPartition);
+        }
         Ok(partition) => {
             // The log may close again before the cleaner sees it, as after an upload. That must not postpone its visit.
             // The time is read only now, because the configuration may have changed while the log was opening.
@@ -248,6 +261,16 @@ pub(super) async fn open_for_queue(shard: Rc<Shard>, key: TopicIdPartition, queu
                 image_changes::start_empty(&shard, key, topic, partition);
             }
         }
+    }
+}
+
+/// Waits until no deleted replica has the partition's folder. A deletion in turn waits for its own queue.
+async fn await_folder(shard: &Shard, key: &TopicIdPartition, queue: &OpenQueue) {
+    let Ok(topic) = topic_of(shard, key).map(|topic| topic.name.clone()) else {
+        return;
+    };
+    while shard.node.log_dirs.deletions.is_pending(&topic, key.partition) && !queue.is_deleted() {
+        reactor::sleep(DELETION_CHECK_EVERY).await;
     }
 }
 
@@ -338,7 +361,7 @@ async fn open(
     let facts = topic
         .partitions
         .get(&key.partition)
-        .map(|partition| shard.role_facts(&image, &topic.name, partition, config.min_insync_replicas))
+        .map(|partition| shard.role_facts(&image, key, &topic.name, partition, config.min_insync_replicas))
         .ok_or(OpenFailure::Deleted)?;
     // A new epoch is written when the log is closed. The leader of a mirror begins none.
     let is_mirror = facts
@@ -355,6 +378,10 @@ async fn open(
         .with_isr_changes(shard.replication.isr_changes.clone());
     partition.set_truncated(last.truncated);
     partition.take_role(facts);
+    if partition.leads() {
+        // A log that has moved to another directory may have such records, which its followers still lack.
+        partition.note_leader_acks(partition.log.end_offset());
+    }
     let partition =
         partition.with_clean_files(state.clean && knew_epoch && !needs_reset && report.segments_checked == 0);
     shard.replication.followers.attach(&partition);

@@ -210,6 +210,21 @@ impl Partitions {
         }
     }
 
+    /// The end of the records that this leader may have acknowledged, if an in-sync replica may lack some of them.
+    pub(crate) fn unreplicated_end(&self, key: &TopicIdPartition) -> Option<Offset> {
+        let slots = self.slots.borrow();
+        let slot = slots.get(key)?;
+        if let Some(partition) = slot.opened() {
+            return partition.unreplicated_end();
+        }
+        // A log that moves to another directory closes, although its followers may be behind.
+        let Slot::Queued(queue) = slot else { return None };
+        let closed = queue.closed.borrow();
+        let last_state = closed.last_state.as_ref()?;
+        let (end, _) = last_state.end?;
+        (last_state.high_watermark < Some(end)).then_some(end)
+    }
+
     /// Passes the last state of a closed log to `look`. `None` if the log is open, or has nothing on disk.
     pub(crate) fn with_last_state<T>(
         &self,

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::thresholds;
 use futures_util::StreamExt;
 use futures_util::future::LocalBoxFuture;
 use futures_util::stream;
@@ -22,6 +23,7 @@ use reactor::oneshot;
 use types::TopicIdPartition;
 
 use super::Shard;
+use super::log_directory::LogDirectory;
 use super::router::serve_mailbox;
 use super::{ConnectClients, ShardPorts, image_changes, maintenance};
 
@@ -30,6 +32,10 @@ const CHECKPOINTS_AT_ONCE: usize = 256;
 
 /// Logs that close at the same time when the broker stops. Each syncs a few files.
 const CLOSING_AT_ONCE: usize = 32;
+
+/// From this number of open logs on, a stop syncs the whole file system. That also waits for the pages of other programs. A guess.
+const TOGETHER_FROM: u64 = 64;
+const TOGETHER_FROM_SIMULATED: u64 = 2;
 
 /// How long connections may wait for their last responses when the broker stops.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -120,7 +126,7 @@ async fn accept(shard: Rc<Shard>, incoming: Incoming, listener: String, admissio
 
 /// Applies a newer image. Returns when all its partitions can be used.
 pub fn apply(shard: Rc<Shard>, image: Arc<ClusterImage>, delta: Arc<Delta>) -> LocalBoxFuture<'static, ()> {
-    Box::pin(async move { image_changes::apply(&shard, image, &delta).await })
+    Box::pin(async move { image_changes::apply(&shard, image, &delta) })
 }
 
 /// Checkpoints of all partitions that have files on disk. The shard serves requests between the steps.
@@ -157,6 +163,13 @@ fn checkpoint(shard: &Shard, key: &TopicIdPartition) -> Option<Checkpoint> {
     })
 }
 
+/// Waits until the new leaders have fetched this shard's last records. Call it before any shard drains, because their connections may be
+/// on other shards.
+#[reactor::boxed(?Send)]
+pub async fn serve_tails(shard: Rc<Shard>) {
+    shard.replication.transfers.tails_fetched().await;
+}
+
 /// Closes the connections after their requests in flight are answered.
 #[reactor::boxed(?Send)]
 pub async fn drain(shard: Rc<Shard>) {
@@ -180,12 +193,14 @@ async fn close_logs(shard: Rc<Shard>) -> Vec<Unclean> {
     shard.replication.fetchers.stop();
     shard.partitions.stop();
     shard.partitions.await_queues().await;
+    shard.deletions.finished().await;
     // Coordinators write without a client, too: for their timers, and for share sessions whose connections have just closed.
     for partition in shard.partitions.all_opened() {
         shard
             .coordinators
             .unload(&partition.topic, partition.id.partition);
     }
+    sync_together(&shard).await;
     let closing = shard.partitions.all_opened().into_iter().map(|partition| async move {
         let truncated = reactor::timeout(TRUNCATION_TIMEOUT, partition.truncation_ended()).await;
         if truncated.is_err() {
@@ -216,6 +231,18 @@ async fn close_logs(shard: Rc<Shard>) -> Vec<Unclean> {
     unclean.sort_unstable();
     unclean.dedup();
     unclean
+}
+
+/// A log that closes by itself needs seven fsyncs, which is too slow for thousands of them.
+async fn sync_together(shard: &Shard) {
+    let opened = shard.partitions.all_opened();
+    if (opened.len() as u64) < thresholds::pick(TOGETHER_FROM, TOGETHER_FROM_SIMULATED) {
+        return;
+    }
+    for partition in opened {
+        partition.log.prepare_close().await;
+    }
+    reactor::join_all(shard.directories().iter().map(LogDirectory::checkpoint)).await;
 }
 
 /// A log directory went offline: wakes requests that wait for its partitions, so that they fail.

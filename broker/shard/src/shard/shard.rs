@@ -29,6 +29,7 @@ use types::{ErrorCode, TopicIdPartition};
 
 use super::clients::{Clients, ConnectClients};
 use super::cluster_view::ClusterView;
+use super::deletion::DeletionQueue;
 use super::directory_reports::DirectoryReports;
 use super::flag::Flag;
 use super::log_directory::LogDirectory;
@@ -56,6 +57,7 @@ pub struct Shard {
     pub token_credentials: TokenCredentialCache,
     pub partitions: OutlinedDrop<Partitions>,
     pub moves: Moves,
+    pub(super) deletions: DeletionQueue,
     pub(crate) marks: Marks,
     pub(super) marked_moves: MarkedMoves,
     /// Notified after each image.
@@ -113,6 +115,7 @@ impl Shard {
             cluster: ClusterView::new(node.clone(), image).into(),
             partitions: Partitions::default().into(),
             moves: Moves::default(),
+            deletions: DeletionQueue::default(),
             marks: Marks::default(),
             marked_moves: MarkedMoves::default(),
             image_changed: Notify::new(),
@@ -190,6 +193,7 @@ impl Shard {
     pub(super) fn role_facts(
         &self,
         image: &ClusterImage,
+        key: &TopicIdPartition,
         topic: &str,
         partition: &PartitionImage,
         min_insync: u32,
@@ -197,6 +201,9 @@ impl Shard {
         let lag_max = Duration::from_millis(self.node.config.replication.lag_max_ms);
         let mut facts = RoleFacts::of(self.node.id, image, topic, partition, lag_max, min_insync);
         facts.leads = self.is_elected(image, partition) && !self.is_recovering(partition);
+        if let Some(epoch) = self.replication.transfers.followed_epoch(key) {
+            (facts.leads, facts.state.leader_epoch) = (false, epoch);
+        }
         facts
     }
 
