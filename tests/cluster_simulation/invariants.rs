@@ -1,6 +1,6 @@
 //! Names of the invariants. Those of [`reactor::sim::seeds`] apply to every simulation.
 
-/// A record that was acknowledged with acks=all keeps its offset and its bytes for ever.
+/// A record that was acknowledged with acks=all keeps its offset and its bytes for ever. While no process crashes, so does one of acks=1.
 pub const ACKNOWLEDGED: &str = "acknowledged records survive";
 /// Every later reader receives the records that one reader received below the high watermark.
 pub const COMMITTED: &str = "committed records do not change";
@@ -40,6 +40,8 @@ pub const LIVENESS: &str = "every partition has a leader within ten seconds";
 pub const WRITES_RESUME: &str = "a healthy majority takes writes";
 /// When all disks are equally slow, a hand-over would gain nothing. The leaders stay, and continue to take writes.
 pub const EQUALLY_SLOW: &str = "equally slow brokers keep their partitions";
+/// Without a fault that producers feel, no leader moves, no replica leaves the ISR, and no broker is fenced.
+pub const NO_HARM: &str = "the safety mechanisms do no harm";
 /// After the end of its fault, a broker returns without an operator.
 pub const REJOINS: &str = "a recovered broker rejoins the ISR";
 /// A transaction is visible in all its partitions or in none, as its producer was told.

@@ -17,6 +17,7 @@ mod flapping;
 mod full_disk;
 mod full_store;
 mod groups;
+mod harm;
 mod identity;
 mod invariants;
 mod isolation;
@@ -63,7 +64,7 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 37] = [
+static SCENARIOS: [Entry; 39] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<predecessor::Predecessor>(),
@@ -83,6 +84,8 @@ static SCENARIOS: [Entry; 37] = [
     Entry::of::<suspension::Suspension>(),
     Entry::of::<takeover::Takeover>(),
     Entry::of::<restarts::Restarts>(),
+    Entry::of::<harm::OrdinaryDay>(),
+    Entry::of::<harm::LeaderChanges>(),
     Entry::of::<isolation::Isolations>(),
     Entry::of::<damage::DamagedOffsets>(),
     Entry::of::<transactions::Transactions>(),

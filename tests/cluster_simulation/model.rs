@@ -119,6 +119,8 @@ pub struct State {
     served: BTreeMap<(usize, i32), Served>,
     /// A disk is damaged. Leaders send records without a check of their CRC, so readers may get invalid batches, and ask again.
     pub has_damage: bool,
+    /// No process crashes, so the records of acks=1 must survive like those of acks=all.
+    pub keeps_leader_acks: bool,
     violation: Option<Violation>,
     pub figures: Figures,
 }
@@ -136,6 +138,7 @@ impl Model {
             idempotent: BTreeSet::new(),
             served: BTreeMap::new(),
             has_damage: false,
+            keeps_leader_acks: false,
             violation: None,
             figures: Figures::default(),
         })))

@@ -17,6 +17,7 @@ use crate::checkpoint::Checkpoint;
 use crate::damage::{Damage, DamagedOffsets, RepairRetry};
 use crate::faults::Faults;
 use crate::groups::Groups;
+use crate::harm::LeaderChanges;
 use crate::identity::{
     BlindBroker, BlindLeader, ControllerCopy, LateWitness, OutdatedCopy, SecondProcess, WrongAddress,
 };
@@ -167,7 +168,7 @@ fn long_schedule<S: Scenario>(bugs: &[broker::Bug]) -> Hunt {
     hunt
 }
 
-fn schedules() -> [Hunt; 14] {
+fn schedules() -> [Hunt; 15] {
     [
         Hunt::of::<LateFetch>(&[broker::Bug::OF_LATE_FETCH], &[]),
         Hunt::of::<Predecessor>(&[broker::Bug::OF_PREDECESSOR], &[]),
@@ -182,6 +183,7 @@ fn schedules() -> [Hunt; 14] {
         Hunt::of::<OutdatedCopy>(&[broker::Bug::OF_OUTDATED_COPY], &[]),
         Hunt::of::<WrongAddress>(&[broker::Bug::OF_WRONG_ADDRESS], &[]),
         Hunt::of::<LateWitness>(&[broker::Bug::OF_LATE_WITNESS], &[]),
+        Hunt::of::<LeaderChanges>(&[broker::Bug::OF_LEADER_CHANGES], &[]),
         Hunt::of::<Checkpoint>(&[&[broker::Bug::CheckpointWithoutSync]], &[]),
     ]
 }

@@ -94,7 +94,9 @@ impl Producer {
             match self.attempt(partition, &records).await {
                 Attempt::Stored(base_offset) => {
                     self.next[partition].1 += count as i32;
-                    if let (Acks::All, Some(base_offset)) = (self.acks, base_offset) {
+                    let is_kept =
+                        self.acks == Acks::All || self.access.model.with(|state| state.keeps_leader_acks);
+                    if let Some(base_offset) = base_offset.filter(|_| is_kept) {
                         self.access
                             .model
                             .with(|state| state.acknowledged(partition, base_offset, &records));

@@ -1,21 +1,25 @@
 //! Steps of scenarios.
 
+use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use kafka_protocol::messages::create_topics_request::CreatableReplicaAssignment;
 use reactor::sim::seeds::{NO_PANIC, Violation};
 use reactor::sim::{ProcessId, Stuck};
+use types::ErrorCode;
 
-use crate::access::Access;
+use crate::access::{Access, pause};
 use crate::cluster::{Cluster, Ways};
 use crate::invariants::LIVENESS;
-use crate::metadata;
 use crate::nemesis::Nemesis;
 use crate::producer::{Acks, Producer, create_topic};
 use crate::reader::Reader;
+use crate::{metadata, requests};
 
 /// Without faults, each step must finish within this time.
 const HEALTHY_MAX: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// Shorter than a session: the broker still leads.
 const ALONE: Duration = Duration::from_millis(300);
 
@@ -89,6 +93,69 @@ pub fn make_topic(cluster: &mut Cluster) -> Result<(), Violation> {
     let replicas = cluster.plan.brokers.min(3) as i16;
     let creator = cluster.start_client("creator", async move { create_topic(&access, replicas).await });
     wait_for(cluster, creator, "a topic is created")
+}
+
+/// Creates a topic with these indexes of brokers as its replicas, and waits until a broker shows them in sync.
+pub fn make_assigned_topic<const N: usize>(
+    cluster: &mut Cluster,
+    name: &'static str,
+    assignment: &[[usize; N]],
+) -> Result<(), Violation> {
+    let partitions = (0..).zip(assignment).map(|(partition, brokers)| {
+        CreatableReplicaAssignment::default()
+            .with_partition_index(partition)
+            .with_broker_ids(brokers.iter().map(|index| (*index as i32 + 1).into()).collect())
+    });
+    let mut request = requests::creation(name, -1, -1);
+    request.topics[0].assignments = partitions.collect();
+    run(cluster, "a topic is created", async move |access| {
+        let answer = access
+            .ask(access.any_broker(), &request)
+            .await
+            .expect("an answer");
+        assert_eq!(ErrorCode::from_code(answer.topics[0].error_code), ErrorCode::None);
+        while !access.is_fully_replicated().await {
+            pause().await;
+        }
+    })
+}
+
+/// Waits until all brokers are active, and returns the controller's index.
+pub fn find_controller(cluster: &mut Cluster) -> Result<usize, Violation> {
+    let addresses = cluster.addresses();
+    let found = Rc::new(Cell::new(None));
+    let controller = found.clone();
+    let asking = cluster.start_client("operator", async move {
+        while controller.get().is_none() {
+            pause().await;
+            if let Ok(client) = requests::connect(&addresses[0].to_string(), REQUEST_TIMEOUT).await
+                && let Ok(brokers) = client.describe_brokers().await
+                && brokers.iter().filter(|broker| !broker.is_fenced).count() == addresses.len()
+            {
+                controller.set(
+                    brokers
+                        .iter()
+                        .find(|broker| broker.is_controller)
+                        .map(|broker| broker.id),
+                );
+            }
+        }
+    });
+    wait_for(cluster, asking, "all brokers are active")?;
+    Ok(found.get().expect("a controller") as usize - 1)
+}
+
+/// Runs a client to its end.
+pub fn run<T: 'static>(
+    cluster: &mut Cluster,
+    what: &str,
+    client: impl AsyncFnOnce(Rc<Access>) -> T + 'static,
+) -> Result<T, Violation> {
+    let (access, result) = (access(cluster), Rc::new(Cell::new(None)));
+    let (name, slot) = (format!("client-{}", cluster.world.polls()), result.clone());
+    let process = cluster.start_client(&name, async move { slot.set(Some(client(access).await)) });
+    wait_for(cluster, process, what)?;
+    Ok(result.take().expect("the client has ended"))
 }
 
 /// A new producer writes to every partition within [`HEALTHY_MAX`]. Stopped brokers are started.

@@ -1,27 +1,25 @@
 //! One seed: producers write, the faults begin and stay, and the stalls and the records are checked.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
-use kafka_protocol::messages::create_topics_request::CreatableReplicaAssignment;
 use reactor::Instant;
 use reactor::sim::ProcessId;
 use reactor::sim::seeds::Violation;
-use types::ErrorCode;
 
 use super::case::{Case, ENUMERATED_SEEDS};
 use super::fault::{self, Fault, Victim};
 use super::stalls;
-use crate::access::{Access, TOPIC, pause};
+use crate::access::{Access, TOPIC};
 use crate::cluster::Cluster;
 use crate::invariants::{EQUALLY_SLOW, REJOINS, WRITES_RESUME};
 use crate::plan::Plan;
 use crate::producer::{Acks, Producer};
 use crate::reader::Reader;
 use crate::scenario::Scenario;
-use crate::{metadata, replicas, requests, steps};
+use crate::{metadata, replicas, steps};
 
 /// The resolution of a stall. Faster producers would take most of a seed's CPU time.
 const WRITE_EVERY: Duration = Duration::from_millis(200);
@@ -29,7 +27,6 @@ const WRITE_EVERY: Duration = Duration::from_millis(200);
 const TICK: Duration = Duration::from_millis(250);
 /// The fault begins after one to two times this, so it meets the brokers' timers in any phase.
 const WARM_UP_MS: u64 = 2_000;
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// Generous, because a broker that was impaired has to wait before it returns.
 const REJOIN_MAX: Duration = Duration::from_secs(120);
 
@@ -45,7 +42,7 @@ impl Scenario for Liveness {
 
     fn live(seed: u64, cluster: &mut Cluster) -> Result<(), Violation> {
         let case = Case::of_seed(seed);
-        let controller = find_controller(cluster)?;
+        let controller = steps::find_controller(cluster)?;
         let victims = case.victims(controller);
         let ids: Vec<usize> = victims.iter().map(|victim| victim.broker + 1).collect();
         let title = format!("{case:?}, victims {ids:?}, controller {}", controller + 1);
@@ -83,7 +80,7 @@ struct PartitionHistory {
 
 impl Stage<'_> {
     fn play(&mut self) -> Result<(), Violation> {
-        self.create_topic()?;
+        steps::make_assigned_topic(self.cluster, TOPIC, &self.assignment)?;
         self.histories
             .replace(vec![PartitionHistory::default(); self.assignment.len()]);
         self.start_observer();
@@ -122,28 +119,6 @@ impl Stage<'_> {
             self.cluster.addresses(),
             informant,
         ))
-    }
-
-    fn create_topic(&mut self) -> Result<(), Violation> {
-        let partitions = (0..).zip(&self.assignment).map(|(partition, brokers)| {
-            CreatableReplicaAssignment::default()
-                .with_partition_index(partition)
-                .with_broker_ids(brokers.iter().map(|index| (*index as i32 + 1).into()).collect())
-        });
-        let mut request = requests::creation(TOPIC, -1, -1);
-        request.topics[0].assignments = partitions.collect();
-        let access = self.access();
-        let creator = self.cluster.start_client("creator", async move {
-            let answer = access
-                .ask(access.any_broker(), &request)
-                .await
-                .expect("an answer");
-            assert_eq!(ErrorCode::from_code(answer.topics[0].error_code), ErrorCode::None);
-            while !access.is_fully_replicated().await {
-                pause().await;
-            }
-        });
-        steps::wait_for(self.cluster, creator, "a topic is created")
     }
 
     /// Each partition has its own producer, so that it does not wait for another partition's stall.
@@ -267,29 +242,4 @@ impl Stage<'_> {
         let reading = self.cluster.start_client("reader", reader.read_all());
         steps::wait_for(self.cluster, reading, "all records are read")
     }
-}
-
-/// Waits until all brokers are active, and returns the controller's index.
-fn find_controller(cluster: &mut Cluster) -> Result<usize, Violation> {
-    let addresses = cluster.addresses();
-    let found = Rc::new(Cell::new(None));
-    let controller = found.clone();
-    let asking = cluster.start_client("operator", async move {
-        while controller.get().is_none() {
-            pause().await;
-            if let Ok(client) = requests::connect(&addresses[0].to_string(), REQUEST_TIMEOUT).await
-                && let Ok(brokers) = client.describe_brokers().await
-                && brokers.iter().filter(|broker| !broker.is_fenced).count() == addresses.len()
-            {
-                controller.set(
-                    brokers
-                        .iter()
-                        .find(|broker| broker.is_controller)
-                        .map(|broker| broker.id),
-                );
-            }
-        }
-    });
-    steps::wait_for(cluster, asking, "all brokers are active")?;
-    Ok(found.get().expect("a controller") as usize - 1)
 }

@@ -5,14 +5,14 @@ use std::time::Duration;
 use reactor::sim::LinkSpeed;
 use reactor::sim::seeds::Violation;
 
-use super::clients::{check_each_leader, read, run, run_only, write};
+use super::clients::{check_each_leader, read, run_only, write};
 use crate::access::{Leaders, pause};
 use crate::cluster::Cluster;
 use crate::invariants::COMPACTION_CONTINUES;
 use crate::plan::Plan;
 use crate::producer::create_topic_with;
 use crate::scenario::Scenario;
-use crate::steps;
+use crate::steps::{self, run};
 use crate::transactional_producer::{Outcomes, TransactionalProducer};
 
 const DELETED: u8 = 1;

@@ -1,6 +1,5 @@
 //! The clients of these scenarios. They use the first partition as a table of numbers.
 
-use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
@@ -11,24 +10,12 @@ use reactor::sim::seeds::Violation;
 use crate::access::{Access, Leaders, pause};
 use crate::cluster::Cluster;
 use crate::invariants::SAME_ANSWERS;
+use crate::steps::run;
 use crate::transactional_producer::{Outcomes, TransactionalProducer};
 use crate::{requests, steps, transactions};
 
 /// The last committed record of each key. `None` is a tombstone.
 pub type Table = BTreeMap<u8, Option<u8>>;
-
-/// Runs a client to its end.
-pub fn run<T: 'static>(
-    cluster: &mut Cluster,
-    what: &str,
-    client: impl AsyncFnOnce(Rc<Access>) -> T + 'static,
-) -> Result<T, Violation> {
-    let (access, result) = (steps::access(cluster), Rc::new(Cell::new(None)));
-    let (name, slot) = (format!("client-{}", cluster.world.polls()), result.clone());
-    let process = cluster.start_client(&name, async move { slot.set(Some(client(access).await)) });
-    steps::wait_for(cluster, process, what)?;
-    Ok(result.take().expect("the client has ended"))
-}
 
 /// Runs a new producer, which aborts the open transaction of the one before.
 pub fn write(

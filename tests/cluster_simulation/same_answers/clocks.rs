@@ -5,12 +5,13 @@ use std::time::Duration;
 use metadata::image::ConfigResource;
 use reactor::sim::seeds::Violation;
 
-use super::clients::{check_each_leader, run, run_only, write};
+use super::clients::{check_each_leader, run_only, write};
 use crate::access::{TOPIC, pause};
 use crate::cluster::Cluster;
 use crate::invariants::GROUP_OFFSETS;
 use crate::plan::Plan;
 use crate::scenario::Scenario;
+use crate::steps::run;
 use crate::transactional_producer::{GROUP, offset_of};
 use crate::{groups, requests, steps};
 
