@@ -44,9 +44,11 @@ enum Change {
     BrokenLink,
     /// The same, and an operator asks for that follower as the leader before the hand-over.
     ElectionAcrossBrokenLink,
+    /// The leader loses its link to the controller, which is also the next replica.
+    CutFromController,
 }
 
-const CHANGES: [Change; 8] = [
+const CHANGES: [Change; 9] = [
     Change::PreferredElection,
     Change::ElectionsInARow,
     Change::Demotion,
@@ -55,6 +57,7 @@ const CHANGES: [Change; 8] = [
     Change::Shutdown,
     Change::BrokenLink,
     Change::ElectionAcrossBrokenLink,
+    Change::CutFromController,
 ];
 
 /// Seed 0 has each change once. The others have random ones, and other stores, shards and links.
@@ -84,7 +87,7 @@ impl Scenario for LeaderChanges {
         let clients = steps::start_clients(cluster);
         for change in CHANGES {
             let change = if seed == 0 { change } else { chance.pick(&CHANGES) };
-            let replicas = await_full_isr(cluster)?;
+            let replicas = await_isr(cluster, |_| true)?;
             slow_links(cluster, delay);
             steps::step(cluster, SETTLE)?;
             cluster.world.note(&format!("{change:?} of {replicas:?}"));
@@ -92,7 +95,7 @@ impl Scenario for LeaderChanges {
             check_writes_resume(cluster, change)?;
             cluster.reunite();
         }
-        await_full_isr(cluster)?;
+        await_isr(cluster, |_| true)?;
         clients.into_iter().for_each(|client| cluster.world.kill(client));
         steps::check_writes(cluster)?;
         run(cluster, "all records are read", async |access| {
@@ -137,8 +140,22 @@ impl Change {
                 cluster.start_missing();
                 Ok(())
             }
+            Change::CutFromController => {
+                let controller = steps::find_controller(cluster)?;
+                let others = Vec::from_iter(
+                    [leader, next, last]
+                        .into_iter()
+                        .filter(|index| *index != controller),
+                );
+                let order = [others[0], controller, others[1]];
+                reassign(cluster, &order)?;
+                await_isr(cluster, |isr| order.iter().all(|index| isr.contains(index)))?;
+                elect(cluster, order)?;
+                steps::step(cluster, SETTLE)?;
+                cluster.cut(controller, others[0], Ways::Both);
+                steps::step(cluster, HANDED_OVER)
+            }
             Change::BrokenLink | Change::ElectionAcrossBrokenLink => {
-                // A broker without its controller is fenced, which is no voluntary change.
                 let controller = steps::find_controller(cluster)?;
                 let (blind, other) = if next == controller {
                     (last, next)
@@ -222,7 +239,10 @@ fn check_writes_resume(cluster: &mut Cluster, change: Change) -> Result<(), Viol
 }
 
 /// Returns the indexes of the three replicas, the leader first.
-fn await_full_isr(cluster: &mut Cluster) -> Result<[usize; 3], Violation> {
+fn await_isr(
+    cluster: &mut Cluster,
+    is_wanted: impl Fn(&[usize; 3]) -> bool,
+) -> Result<[usize; 3], Violation> {
     let deadline = cluster.world.now() + REJOIN_MAX;
     while cluster.world.now() < deadline {
         let found = run(cluster, "a broker has metadata", async |access| {
@@ -234,7 +254,7 @@ fn await_full_isr(cluster: &mut Cluster) -> Result<[usize; 3], Violation> {
                 .ok()
                 .filter(|_| partition.replica_nodes.len() == 3)
         })?;
-        if let Some(replicas) = found {
+        if let Some(replicas) = found.filter(&is_wanted) {
             return Ok(replicas);
         }
         steps::step(cluster, SETTLE)?;

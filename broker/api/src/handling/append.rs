@@ -92,7 +92,8 @@ fn store(
     let appended = partition
         .append_validated(work.records, validated, Origin::Client)
         .inspect_err(|_| shard.disk_failed(&partition))?;
-    if work.acks != ACKS_ALL {
+    // Without a session, the producer gets an error, and nothing is lost if the records are truncated.
+    if work.acks != ACKS_ALL && shard.node.session.is_live(reactor::now()) {
         partition.note_leader_acks(appended.commit_offset());
     }
     Ok(Pending {
@@ -160,7 +161,9 @@ impl Pending {
                 partition
                     .check_in_sync()
                     .map_err(ProduceError::NotEnoughReplicasAfterAppend)?;
-            } else if !shard.node.session.is_live(now) {
+            } else if shard.node.session.is_live(now) {
+                partition.note_leader_acks(end); // the session may have begun again since the append
+            } else {
                 // Checked after the disk write: another leader may have been elected while this process was
                 // suspended.
                 return Err(ProduceError::Deposed);

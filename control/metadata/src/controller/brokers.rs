@@ -6,6 +6,7 @@ use super::balance;
 use super::decider::{Context, Controller, Decision};
 use super::error::ApiError;
 use super::features;
+use super::impairments::Link;
 use super::producer_ids::check_broker_epoch;
 use super::request::{PreviousShutdown, RegisterBroker, UnfenceBroker, UnregisterBroker};
 use super::response::{RegisteredBroker, Response};
@@ -162,8 +163,13 @@ impl Controller {
     }
 
     /// The records that fence brokers and replace them as leaders.
-    pub(super) fn fence(&self, brokers: &BTreeSet<BrokerId>, image: &ClusterImage) -> Vec<Record> {
-        let mut records = self.withdraw(brokers, image);
+    pub(super) fn fence(
+        &self,
+        brokers: &BTreeSet<BrokerId>,
+        broken_links: BTreeSet<Link>,
+        image: &ClusterImage,
+    ) -> Vec<Record> {
+        let mut records = self.withdraw(brokers, image, broken_links, |_| true);
         let registered = brokers.iter().filter_map(|id| image.broker(*id));
         records.extend(registered.filter(|broker| !broker.fenced).map(|broker| {
             Record::from(BrokerRegistrationChangeRecord {

@@ -98,7 +98,7 @@ impl Controller {
         let is_lost = |(_, _, partition): &Found<'_>| {
             partition.replicas.len() > 1 && partition.directory_of(broker.id).is_some_and(has_failed)
         };
-        let mut records = self.withdraw_from(&BTreeSet::from([broker.id]), image, BTreeSet::new(), is_lost);
+        let mut records = self.withdraw(&BTreeSet::from([broker.id]), image, BTreeSet::new(), is_lost);
         records.push(Record::from(BrokerRegistrationChangeRecord {
             log_dirs: online,
             ..change_of(broker)

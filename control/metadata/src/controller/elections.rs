@@ -80,7 +80,7 @@ pub(super) struct ElectionConfigs<'a> {
     has_racks: bool,
     default_ranking: Option<LeaderRanking>,
     last_ranking: Option<(Uuid, LeaderRanking)>,
-    /// Set for elections that replace a living leader.
+    /// Set for elections whose old leader may be alive.
     pub(super) broken_links: BTreeSet<Link>,
 }
 
@@ -186,13 +186,8 @@ impl Controller {
     }
 
     /// Removes `brokers` as leaders and from every ISR. Writes one change per partition, however many of its
-    /// replicas are affected.
-    pub(super) fn withdraw(&self, brokers: &BTreeSet<BrokerId>, image: &ClusterImage) -> Vec<Record> {
-        self.withdraw_from(brokers, image, BTreeSet::new(), |_| true)
-    }
-
-    /// Like [`withdraw`](Self::withdraw), for the partitions that `is_meant` accepts.
-    pub(super) fn withdraw_from(
+    /// replicas are affected. `is_meant` selects the partitions.
+    pub(super) fn withdraw(
         &self,
         brokers: &BTreeSet<BrokerId>,
         image: &ClusterImage,

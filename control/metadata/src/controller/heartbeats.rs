@@ -68,7 +68,7 @@ impl Controller {
             Next::Fenced | Next::MayStop if !broker.fenced => {
                 tracing::debug!(broker = broker.id.0, "to be fenced at its own request");
                 context.liveness.fenced_on_request(broker.id);
-                let mut records = self.fence(&BTreeSet::from([broker.id]), image);
+                let mut records = self.fence(&BTreeSet::from([broker.id]), context.broken_links(), image);
                 // The mark tells a successor that the broker still serves the last records of a leadership that it has just lost.
                 if next == Next::MayStop && !broker.in_controlled_shutdown {
                     records.insert(0, shutdown_mark(broker));
@@ -106,7 +106,7 @@ impl Controller {
         let mut records = vec![shutdown_mark(broker)];
         // The broker leads partitions without other replicas until it stops.
         let is_shared = |found: &super::elections::Found<'_>| found.2.replicas.len() > 1;
-        records.extend(self.withdraw_from(
+        records.extend(self.withdraw(
             &BTreeSet::from([broker.id]),
             image,
             context.broken_links(),

@@ -428,6 +428,12 @@ impl Liveness {
         state.shutdown_offset = None;
     }
 
+    /// Whether the broker's process was found dead.
+    pub(super) fn is_gone(&self, broker: BrokerId) -> bool {
+        let session = self.brokers.get(&broker).and_then(|state| state.session);
+        session.is_some_and(|session| session.is_gone)
+    }
+
     /// The broker was fenced at its own request.
     pub(super) fn fenced_on_request(&mut self, broker: BrokerId) {
         let state = self.brokers.entry(broker).or_default();

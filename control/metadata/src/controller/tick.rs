@@ -16,12 +16,17 @@ impl Controller {
         let silent: BTreeSet<BrokerId> = context.liveness.silent(now, image).into_iter().lean_collect();
         let mut records = Vec::new();
         if !silent.is_empty() {
+            let mut broken_links = context.broken_links();
             for broker in &silent {
+                // Only its link to this broker may be broken. The other followers then have its last records of `acks=1`.
+                if !context.liveness.is_gone(*broker) {
+                    broken_links.insert([BrokerId(self.config.node_id), *broker]);
+                }
                 if context.liveness.fenced_for_failure(now, *broker) {
                     tracing::warn!(broker = broker.0, "a broker is fenced: it is silent, or gone");
                 }
             }
-            records.extend(self.fence(&silent, image));
+            records.extend(self.fence(&silent, broken_links, image));
             // The rest is decided at the next tick, against the image with these records.
             return records;
         }

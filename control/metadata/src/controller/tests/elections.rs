@@ -224,7 +224,9 @@ fn dead_broker_with_ten_thousand_partitions_needs_two_appends() {
         .alter(2, "t", &[("min.insync.replicas", 0, Some("3"))])
         .expect("altered");
     let dead = [BrokerId(1)].into();
-    let records = cluster.controller.fence(&dead, &cluster.image);
+    let records = cluster
+        .controller
+        .fence(&dead, Default::default(), &cluster.image);
     assert_eq!(records.len(), 10_001);
     let (count, bytes) = appends(&records);
     assert!(count <= 2, "{count} appends of {bytes} bytes");

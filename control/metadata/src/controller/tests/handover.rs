@@ -203,6 +203,27 @@ fn a_link_for_which_no_producer_waits_impairs_nobody() {
     assert_eq!(cluster.impaired().len(), 1);
 }
 
+/// Breaks in production: a broken link to the controller's broker loses the records of `acks=1` of a whole session.
+#[test]
+fn the_controller_succeeds_a_silent_leader_only_if_no_other_replica_can() {
+    for (is_gone, successor) in [(false, 3), (true, 1)] {
+        let mut cluster = cluster();
+        let topic = by_hand("u", &[(0, &[2, 1, 3])]);
+        cluster.create_one(topic).expect("created");
+        cluster
+            .create_one(by_hand("v", &[(0, &[2, 1])]))
+            .expect("created");
+        if is_gone {
+            cluster.kill(2);
+        }
+        cluster.pass(10_000, &[1, 3, 4]);
+        assert_eq!(
+            [cluster.shape("u", 0).0, cluster.shape("v", 0).0],
+            [Some(successor), Some(1)]
+        );
+    }
+}
+
 /// Breaks in production: two leaders acknowledge `acks=1`.
 #[test]
 fn a_silent_leader_keeps_its_partitions_until_its_session_ends() {
