@@ -13,6 +13,8 @@ use super::support::{batch, config, produce, topic_id};
 const LOG_DIR: &str = "/data";
 const LOG_COUNT: usize = 40;
 
+type KeptFile = (PathBuf, Option<Vec<u8>>);
+
 fn dir(number: usize) -> PathBuf {
     Path::new(LOG_DIR).join(format!("t{number}-0"))
 }
@@ -30,7 +32,7 @@ async fn log_with_producer(number: usize, journal: &Journal) -> Log {
 }
 
 /// The files that a power cut would leave in each log, with their bytes, and the number of writes and fsyncs of the last step.
-fn close_all(is_prepared: bool) -> (Vec<(PathBuf, Option<Vec<u8>>)>, u64) {
+fn close_all(is_prepared: bool) -> (Vec<KeptFile>, u64) {
     let machine = SimDisk::new();
     let outcome = run(&machine, SimConfig::new(1), async {
         disk::create_dir_all(Path::new(LOG_DIR)).unwrap();

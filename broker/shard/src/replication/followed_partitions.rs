@@ -205,7 +205,7 @@ impl Followers {
         }
     }
 
-    /// Another broker leads the partition. Its followers here get their last answers: see [`leader_transfer`].
+    /// Another broker leads the partition. Its followers here get their last answers: see `leader_transfer`.
     pub fn leadership_lost(&self, key: &TopicIdPartition) {
         for followed in self.by_fetcher.borrow().values() {
             followed.records_available(key);
