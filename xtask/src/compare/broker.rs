@@ -1,7 +1,6 @@
 //! A broker process on core 0, with its own data directory.
 
 use super::case::Disk;
-use super::encryption::TlsListener;
 use super::kafka;
 use super::place::Folder;
 use super::session::Session;
@@ -13,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant, SystemTime};
 
-/// The longest time for a broker to start or to stop.
+/// The longest time for a broker to start.
 const TIMEOUT: Duration = Duration::from_secs(300);
 const POLL: Duration = Duration::from_millis(20);
 /// The core of the broker, and the core of the load.
@@ -27,24 +26,16 @@ pub enum Contender {
     Kafka,
     /// A second ringlog: another build, or other settings.
     Other,
-    /// A server that receives requests and answers them unchecked. No broker on this machine can be faster.
-    Ceiling,
 }
 
 impl Contender {
-    pub const ALL: [Contender; 4] = [
-        Contender::Ringlog,
-        Contender::Kafka,
-        Contender::Other,
-        Contender::Ceiling,
-    ];
+    pub const ALL: [Contender; 3] = [Contender::Ringlog, Contender::Kafka, Contender::Other];
 
     pub fn name(self) -> &'static str {
         match self {
             Contender::Ringlog => "ringlog",
             Contender::Kafka => "Kafka",
             Contender::Other => "other",
-            Contender::Ceiling => "ceiling",
         }
     }
 
@@ -65,7 +56,6 @@ pub struct Home {
     binary: PathBuf,
     /// For ringlog, as on its command line.
     settings: Vec<String>,
-    tls: Option<TlsListener>,
     /// A program and its arguments, which run the broker and keep its process id.
     wrapper: Vec<String>,
 }
@@ -73,7 +63,7 @@ pub struct Home {
 impl Home {
     /// Creates an empty one below `place`.
     pub fn make(session: &Session, contender: Contender, place: &Path) -> Done<Home> {
-        Home::named(session, contender, place, contender.name())
+        Home::of_ringlog(&session.binary, place, contender.name())?.for_contender(session, contender)
     }
 
     /// The same for a Kafka with a log directory on each disk of the run.
@@ -89,11 +79,6 @@ impl Home {
         home.for_contender(session, Contender::Kafka)
     }
 
-    /// The same for one of several brokers of a contender.
-    pub fn named(session: &Session, contender: Contender, place: &Path, name: &str) -> Done<Home> {
-        Home::of_ringlog(&session.binary, place, name)?.for_contender(session, contender)
-    }
-
     fn for_contender(mut self, session: &Session, contender: Contender) -> Done<Home> {
         let options = &session.options;
         self.contender = contender;
@@ -105,7 +90,7 @@ impl Home {
                 self.settings.extend_from_slice(&options.other_settings);
             }
             Contender::Kafka => kafka::prepare(self.jars()?, &self, self.second_port)?,
-            Contender::Ringlog | Contender::Ceiling => {}
+            Contender::Ringlog => {}
         }
         Ok(self)
     }
@@ -120,7 +105,6 @@ impl Home {
             jars: None,
             binary: binary.to_owned(),
             settings: Vec::new(),
-            tls: None,
             cloud_folder: None,
             wrapper: Vec::new(),
         })
@@ -128,11 +112,6 @@ impl Home {
 
     pub fn with_wrapper(self, wrapper: Vec<String>) -> Home {
         Home { wrapper, ..self }
-    }
-
-    /// ringlog keeps as few recent records in its own memory as possible, so that all records are cold without the page cache.
-    pub fn without_cache(self) -> Home {
-        self.with_settings(&["ringlog.cache.bytes=0"])
     }
 
     /// Properties of ringlog. Kafka ignores them.
@@ -152,17 +131,6 @@ impl Home {
             Contender::Kafka => kafka::add_properties(self.path(), &properties.join("\n"))?,
             _ => self.settings.extend(properties.map(str::to_owned)),
         }
-        Ok(self)
-    }
-
-    /// Adds a listener with TLS.
-    pub fn with_tls(mut self) -> Done<Home> {
-        let tls = TlsListener::make(self.path())?;
-        match self.contender {
-            Contender::Kafka => kafka::add_tls(self.path(), &tls, self.port, self.second_port)?,
-            _ => self.settings.extend(tls.properties()),
-        }
-        self.tls = Some(tls);
         Ok(self)
     }
 
@@ -202,12 +170,15 @@ impl Home {
         let address = format!("127.0.0.1:{}", self.port);
         match self.contender {
             Contender::Ringlog | Contender::Other => {
-                let listen = match &self.tls {
-                    Some(tls) => tls.beside(&format!("PLAINTEXT://{address}")),
-                    None => address,
-                };
                 command.arg(&self.binary);
-                command.args(["serve", "--cores", BROKER_CORE, "--listen", &listen, "--data-dir"]);
+                command.args([
+                    "serve",
+                    "--cores",
+                    BROKER_CORE,
+                    "--listen",
+                    &address,
+                    "--data-dir",
+                ]);
                 command.arg(self.path().join("data"));
                 command.args(["--admin", &format!("127.0.0.1:{}", self.second_port)]);
                 for setting in &self.settings {
@@ -215,10 +186,6 @@ impl Home {
                 }
             }
             Contender::Kafka => kafka::serve(&mut command, self.jars()?, self.path()),
-            Contender::Ceiling => {
-                command.arg(&self.binary);
-                command.args(["bench", "ceiling", "--listen", &address]);
-            }
         }
         let said = self.said();
         let out = fs::File::create(&said).map_err(|why| format!("{}: {why}", said.display()))?;
@@ -272,16 +239,9 @@ impl<'home> Broker<'home> {
         shell::output(command.args(words).args(["--bootstrap", &self.bootstrap()])).map(drop)
     }
 
-    /// The listener with TLS.
-    pub fn encrypted(&self) -> Done<&TlsListener> {
-        let tls = self.home.tls.as_ref();
-        tls.ok_or_else(|| "this broker has no listener with TLS".to_owned())
-    }
-
     pub fn wait_until_ready(mut self) -> Done<Self> {
         let marker = match self.home.contender {
             Contender::Ringlog | Contender::Other => "ringlog ready:",
-            Contender::Ceiling => "ready on",
             Contender::Kafka => kafka::READY,
         };
         let began = Instant::now();
@@ -307,19 +267,6 @@ impl<'home> Broker<'home> {
         let lines: Vec<&str> = text.lines().collect();
         let from = lines.len().saturating_sub(30);
         lines.get(from..).unwrap_or_default().join("\n")
-    }
-
-    /// Stops the broker with SIGTERM and waits for its end.
-    pub fn stop(mut self) -> Done {
-        shell::output(shell::program("kill").arg(self.pid().to_string()))?;
-        let began = Instant::now();
-        while self.child.try_wait().map_err(|why| why.to_string())?.is_none() {
-            if began.elapsed() > TIMEOUT {
-                return Err(format!("{} did not stop in time", self.home.contender.name()));
-            }
-            std::thread::sleep(POLL);
-        }
-        Ok(())
     }
 
     /// Kills the broker (SIGKILL).

@@ -73,10 +73,7 @@ impl Durability {
             (Durability::PageCache, true) => "ringlog.durability=page-cache",
             (Durability::Fsync, true) => "ringlog.durability=journal",
             (Durability::PageCache, false) => "flush.messages=9223372036854775807",
-            (Durability::Fsync, false) => KAFKA_SYNCED,
+            (Durability::Fsync, false) => "flush.messages=1",
         }
     }
 }
-
-/// Makes Kafka sync every batch before it acknowledges it.
-pub const KAFKA_SYNCED: &str = "flush.messages=1";

@@ -19,7 +19,7 @@ const FILL_BYTES_PER_S: f64 = 125e6;
 pub fn duration(options: &Options) -> Duration {
     let has_turns = options.rows.iter().any(|row| row.stage().is_some());
     let warm_up = match has_turns && options.contenders.contains(&Contender::Kafka) {
-        true => Duration::from_secs_f64(KAFKA_START_S) + options.scale.shared_warm_max,
+        true => Duration::from_secs_f64(KAFKA_START_S) + options.scale.warm_max,
         false => Duration::ZERO,
     };
     let all_rounds = |(disk, row)| rounds(options, disk, row, options.rounds);
@@ -53,11 +53,9 @@ pub fn round(options: &Options, disk: Disk, row: Row) -> Duration {
             0.0
         };
         match row {
-            Row::Recover => 2.2 * start + scale.restart_bytes[0] as f64 / 2.0 / FILL_BYTES_PER_S,
+            Row::Recover => 2.2 * start + scale.restart_bytes as f64 / FILL_BYTES_PER_S,
             Row::Disk => 9.0 + 7.0 * scale.disk_each.as_secs_f64(),
-            Row::Replicas => 2.0 + 2.0 * turn,
-            _ if row.stage().is_some() => Durability::ALL.len() as f64 * (TOPIC_S + turn) + write_back,
-            _ => start + (scale.memory_settles + scale.warm_max + 3 * scale.measured).as_secs_f64(),
+            _ => Durability::ALL.len() as f64 * (TOPIC_S + turn) + write_back,
         }
     };
     Duration::from_secs_f64(options.contenders_of(row).into_iter().map(seconds).sum())

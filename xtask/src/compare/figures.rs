@@ -195,7 +195,7 @@ mod tests {
         let mut figures = Figures::default();
         for (who, values) in [(Contender::Ringlog, ours), (rival, theirs)] {
             for value in values {
-                figures.add(Row::Produce, "x", RATE, who, *value);
+                figures.add(Row::Small, "x", RATE, who, *value);
             }
         }
         figures.lines.remove(0)
@@ -212,7 +212,7 @@ mod tests {
             figure(&[700.0], Contender::Other, &[400.0, 600.0]).ratio(),
             Some(1.4)
         );
-        assert_eq!(figure(&[700.0], Contender::Ceiling, &[900.0]).ratio(), None);
+
         assert_eq!(figure(&[700.0], Contender::Kafka, &[0.0]).ratio(), None);
         assert_eq!(figure(&[], Contender::Kafka, &[1.0]).ratio(), None);
     }

@@ -2,7 +2,6 @@
 
 use super::broker::{Broker, Home};
 use super::case::Disk;
-use super::encryption::TlsListener;
 use super::session::Session;
 use crate::shell::{self, Done};
 use std::fs;
@@ -58,17 +57,6 @@ pub fn select_disk(session: &Session, broker: &Broker<'_>, disk: Disk) -> Done {
     };
     let cordon = format!("cordoned.log.dirs={}", other.join("data").display());
     broker.command(session, &["config", "set", "--broker", "1", &cordon])
-}
-
-/// Adds a listener with TLS to the properties.
-pub fn add_tls(home: &Path, tls: &TlsListener, port: u16, controller: u16) -> Done {
-    let others = format!("PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}");
-    let lines = format!(
-        "listeners={}\nlistener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL\n{}",
-        tls.beside(&others),
-        tls.properties().join("\n")
-    );
-    add_properties(home, &lines)
 }
 
 /// Appends lines to Kafka's properties. If two lines set one property, the last one counts.

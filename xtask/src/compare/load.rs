@@ -4,7 +4,7 @@ use super::broker::{Broker, LOAD_CORE, pinned};
 use super::session::Session;
 use crate::shell::{self, Done};
 use serde_json::Value;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Stdio;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -21,8 +21,6 @@ pub const DISK_RATE: &str = "the disk alone: synced writes of 64 KiB to written 
 pub struct Load {
     words: Vec<String>,
     topic_configs: Vec<String>,
-    is_background: bool,
-    is_encrypted: bool,
 }
 
 /// Length of a run.
@@ -49,26 +47,6 @@ impl Load {
         self
     }
 
-    /// Runs at idle priority, so that other loads on the core come first.
-    pub fn in_background(mut self) -> Load {
-        self.is_background = true;
-        self
-    }
-
-    /// Connects to the listener with TLS.
-    pub fn encrypted(mut self) -> Load {
-        self.is_encrypted = true;
-        self
-    }
-
-    /// The figure that shows whether a broker is warm: MB/s, or at a fixed rate the broker's CPU time per record.
-    pub fn warmth(&self, report: &Report) -> Done<f64> {
-        match self.words.iter().any(|word| word == "--rate") {
-            true => report.cpu_us_per_record(),
-            false => report.number("mb_per_s"),
-        }
-    }
-
     /// Runs the load to its end.
     pub fn run(&self, session: &Session, broker: &Broker<'_>, topic: &str, length: Length) -> Done<Report> {
         self.begin(session, broker, topic, length)?.finish()
@@ -82,9 +60,6 @@ impl Load {
         length: Length,
     ) -> Done<Running> {
         let mut command = pinned(LOAD_CORE);
-        if self.is_background {
-            command.args(["chrt", "--idle", "0"]);
-        }
         if session.options.time_limit.is_some() {
             let planned = match length {
                 Length::Seconds(warmup, measured) => warmup + measured,
@@ -97,11 +72,7 @@ impl Load {
             ]);
         }
         command.arg(&session.binary).arg("bench").args(&self.words);
-        command.args(["--json", "--topic", topic]);
-        match self.is_encrypted {
-            true => broker.encrypted()?.add_to(&mut command),
-            false => drop(command.args(["--bootstrap", &broker.bootstrap()])),
-        }
+        command.args(["--json", "--topic", topic, "--bootstrap", &broker.bootstrap()]);
         for config in &self.topic_configs {
             command.args(["--topic-config", config]);
         }
@@ -152,11 +123,6 @@ impl FirstAck {
             .map_err(|why| why.to_string())?;
         Ok(report.number("acknowledged_unix_ms")? / 1e3 - began.as_secs_f64())
     }
-
-    /// Seconds from the first attempt.
-    pub fn since_asked(self) -> Done<f64> {
-        self.probe.finish()?.number("acknowledged_s")
-    }
 }
 
 pub struct Running {
@@ -195,7 +161,11 @@ impl Running {
         let json = json.ok_or_else(|| format!("{}: no JSON in {text}", self.line))?;
         let json = serde_json::from_str(json).map_err(|why| format!("{json}: {why}"))?;
         let report = Report { json };
-        if report.number("errors").unwrap_or(0.0) > 0.0 {
+        // A load that has not kept its rate is another load.
+        if ["errors", "unsent"]
+            .iter()
+            .any(|key| report.number(key).unwrap_or(0.0) > 0.0)
+        {
             return Err(format!("{}: {}", self.line, said.trim()));
         }
         Ok(report)
@@ -214,18 +184,6 @@ impl Report {
         number.ok_or_else(|| format!("no {key} in {}", self.json))
     }
 
-    /// The report of one part of the load.
-    pub fn part(&self, key: &str) -> Done<Report> {
-        let json = self.json.get(key).filter(|part| part.is_object()).cloned();
-        let part = Report {
-            json: json.ok_or_else(|| format!("no {key} in {}", self.json))?,
-        };
-        match part.number("errors") {
-            Ok(0.0) | Err(_) => Ok(part),
-            Ok(errors) => Err(format!("{errors} errors of {key}")),
-        }
-    }
-
     pub fn milliseconds(&self, key: &str) -> Done<f64> {
         Ok(self.number(key)? / 1e3)
     }
@@ -237,10 +195,6 @@ impl Report {
 
     pub fn cpu_seconds_per_gb(&self) -> Done<f64> {
         Ok(self.broker_seconds()? / (self.counted("bytes")? / 1e9))
-    }
-
-    pub fn cpu_us_per_record(&self) -> Done<f64> {
-        Ok(self.broker_seconds()? * 1e6 / self.counted("records")?)
     }
 
     /// A number that is used as a divisor.
@@ -261,18 +215,6 @@ impl Report {
     pub fn is_load_saturated(&self) -> bool {
         self.load_busy() >= SATURATED
     }
-}
-
-/// The bandwidth at which the disk gives these files.
-pub fn cold_reads(session: &Session, files: &[PathBuf]) -> Done<f64> {
-    let mut command = pinned(LOAD_CORE);
-    command.arg(&session.binary);
-    command.args(["bench", "disk", "--json", "--seconds", "0.01"]);
-    command.arg(&session.options.data_dir);
-    for file in files {
-        command.arg("--read-file").arg(file);
-    }
-    start(command)?.finish()?.number("cold_read_mb_per_s")
 }
 
 /// Runs `ringlog bench disk`, with this time for each of its measurements.
@@ -327,7 +269,6 @@ mod tests {
         };
         assert_eq!(report.milliseconds("p99_us"), Ok(1.5));
         assert_eq!(report.cpu_seconds_per_gb(), Ok(1.5));
-        assert_eq!(report.cpu_us_per_record(), Ok(3000.0));
         assert!(report.is_load_saturated());
         assert!(report.number("p50_us").is_err());
     }

@@ -7,42 +7,28 @@
 //! adds up their durations, and [`session`] is what they share. [`place`] creates data directories, [`broker`] and [`kafka`] start brokers
 //! there, [`load`] runs the load.
 //!
-//! Most rows of the summary share their brokers, which [`turns`] starts and [`warm_up`] warms. A [`stage`] is the topic of a row, and a
-//! [`turn`] is one measurement on it. Their loads are in [`spread`], [`latency`] and [`backlog`].
-//!
-//! The other rows start their own brokers. [`warming`] decides when these are warm. [`machine`] gives each the same memory and disk, with
-//! [`caches`] and [`process`]. The measurements are in [`produce`], [`reading`], [`behind`], [`partitions`], [`restart`], [`idle`],
-//! [`replicas`], [`coordinators`] and [`security`], which uses [`encryption`].
+//! Most rows share their brokers, which [`turns`] starts and [`warm_up`] warms. A [`stage`] is the topic of a row, and a [`turn`] is one
+//! measurement on it, with the loads of [`spread`] and [`backlog`]. [`restart`] starts its own brokers. [`machine`] and [`process`] read
+//! the kernel's counters.
 //!
 //! [`figures`] holds the results. [`report`] writes them, with [`summary`] and [`chart`]. [`profile`] shows where the broker spends its time.
 
 mod backlog;
-mod behind;
 mod broker;
-mod caches;
 mod case;
 mod chart;
-mod coordinators;
-mod encryption;
 mod estimate;
 mod figures;
-mod idle;
 mod kafka;
-mod latency;
 mod load;
 mod machine;
 mod options;
-mod partitions;
 mod place;
 mod process;
-mod produce;
 mod profile;
-mod reading;
-mod replicas;
 mod report;
 mod restart;
 mod row;
-mod security;
 mod session;
 mod spread;
 mod stage;
@@ -50,7 +36,6 @@ mod summary;
 mod turn;
 mod turns;
 mod warm_up;
-mod warming;
 
 pub use broker::{Home, LOAD_CORE};
 pub use place::{Folder, LoopImage, remove_leftovers};

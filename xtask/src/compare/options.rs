@@ -13,26 +13,22 @@ usage: cargo xtask compare [ROW]... [OPTION]...
 sets of rows:
   summary             the rows of README.md and docs/reference/performance.md (default; under 35 minutes)
   spread              6x15 6x63 100x15 retention 100x63 1000x2 (partitions x records a batch)
-  all                 every row (some two hours)
 
-rows of the summary:
+rows:
   6x15 6x63 100x15 retention 100x63 1000x2 small light first-read recover disk
-other rows:
-  6x63-tls returning replicas produce batches behind cold neighbour partitions restart idle start
-  groups transactions tls permissions ceiling
 
   --quick             small data and short runs, to test the command; the figures mean nothing
   --rounds N          interleaved rounds, of which the table has the median (default 3)
   --minutes N         time limit: a row gets further rounds only while there is time for the first round of all
                       later rows (default 35 for the summary, otherwise none)
   --disk DISK         local, cloud or both (default both); cloud is a model of AWS's gp3 with XFS, which needs root,
-                      xfsprogs and 8 GiB of memory. Rows that start their own brokers run only on the local disk
+                      xfsprogs and 8 GiB of memory. The row recover runs only on the local disk
   --target BROKER     ringlog, kafka or both (default both)
   --against FILE      compare with this ringlog instead of Kafka; its column is `other`
   --against-set K=V   a property of that ringlog, e.g. ringlog.io.backend=epoll; without --against, it is the same build
   --set K=V           a property of every ringlog
   --data-dir DIR      data directories of the brokers (default: the folder for temporary files)
-  --binary FILE       the ringlog for broker and load (default: build the profile dist)
+  --binary FILE       the ringlog for broker and load (default: a release build)
   --perf              profile the broker during the measurement, and count its system calls afterwards
   --write             write the summary into docs/reference/performance.md and README.md
 
@@ -66,14 +62,10 @@ pub struct Options {
 #[derive(Debug, Clone)]
 pub struct Scale {
     pub is_quick: bool,
-    /// The warm-up repeats its load for this long, until the figures of the last windows agree.
-    pub warm_window: Duration,
     /// The shortest warm-up. A JVM compiles code that runs often: Kafka 4.3.1 became faster for 70 s, sometimes in steps.
     pub warm_min: Duration,
+    /// The longest warm-up of a JVM. Each row then warms it further.
     pub warm_max: Duration,
-    pub measured: Duration,
-    /// The longest warm-up of a JVM that takes turns. Each row then warms it further.
-    pub shared_warm_max: Duration,
     /// A turn has a part that is not measured, and then the measured one.
     pub turn_warm: Duration,
     pub turn: Duration,
@@ -84,69 +76,42 @@ pub struct Scale {
     pub cloud_disk_mib: usize,
     /// Time of each measurement of `ringlog bench disk`.
     pub disk_each: Duration,
-    /// Pause after deletions, until the disk is idle.
-    pub settle: Duration,
-    /// Pause before each broker, until the host has taken free memory back.
-    pub memory_settles: Duration,
-    /// Amount of data that consumers read.
-    pub read_bytes: u64,
-    /// How far the consumer of the row `behind` starts behind the producers.
-    pub lag: Duration,
-    /// Sizes of the logs in the restart row.
-    pub restart_bytes: [u64; 2],
+    /// Size of the log in the row `recover`.
+    pub restart_bytes: u64,
+    /// The most partitions of a topic.
     pub partitions: u32,
-    pub idle_partitions: u32,
-    pub group_members: u32,
 }
 
 impl Scale {
     fn full() -> Scale {
         Scale {
             is_quick: false,
-            warm_window: Duration::from_secs(5),
             warm_min: Duration::from_secs(70),
-            warm_max: Duration::from_secs(120),
-            measured: Duration::from_secs(10),
-            shared_warm_max: Duration::from_secs(210),
+            warm_max: Duration::from_secs(210),
             turn_warm: Duration::from_secs(1),
             turn: Duration::from_secs(3),
             kept_bytes: 500 << 20,
             backlog_bytes: 500_000_000,
             cloud_disk_mib: 8 << 10,
             disk_each: Duration::from_millis(500),
-            settle: Duration::from_secs(5),
-            memory_settles: Duration::from_secs(60),
-            read_bytes: 5_000_000_000,
-            lag: Duration::from_secs(60),
-            restart_bytes: [1_000_000_000, 10_000_000_000],
+            restart_bytes: 500_000_000,
             partitions: 1_000,
-            idle_partitions: 9_999, // Kafka creates a topic and its partitions with at most 10,000 metadata records
-            group_members: 1_000,
         }
     }
 
     fn quick() -> Scale {
         Scale {
             is_quick: true,
-            warm_window: Duration::from_millis(500),
             warm_min: Duration::ZERO,
-            warm_max: Duration::from_secs(3),
-            measured: Duration::from_secs(2),
-            shared_warm_max: Duration::from_secs(1),
+            warm_max: Duration::from_secs(1),
             turn_warm: Duration::from_millis(200),
             turn: Duration::from_millis(500),
             kept_bytes: 32 << 20,
             backlog_bytes: 50_000_000,
             cloud_disk_mib: 2 << 10,
             disk_each: Duration::from_millis(50),
-            settle: Duration::from_millis(500),
-            memory_settles: Duration::ZERO,
-            read_bytes: 200_000_000,
-            lag: Duration::from_secs(3),
-            restart_bytes: [50_000_000, 200_000_000],
+            restart_bytes: 25_000_000,
             partitions: 100,
-            idle_partitions: 200,
-            group_members: 50,
         }
     }
 }
@@ -274,9 +239,7 @@ impl Options {
     pub fn contenders_of(&self, row: Row) -> Vec<Contender> {
         let all = self.contenders.iter().copied();
         match row {
-            Row::Ceiling => vec![Contender::Ceiling],
             Row::Disk => all.take(1).collect(),
-            Row::Replicas | Row::Behind | Row::Permissions => all.filter(|who| who.is_ringlog()).collect(),
             _ => all.collect(),
         }
     }
@@ -324,8 +287,8 @@ mod tests {
         ] {
             assert!(parse(wrong).is_err(), "{wrong}");
         }
-        let options = parse("small --target ringlog restart --rounds 5").expect("a good line");
-        assert_eq!(options.rows, [Row::Small, Row::Restart]);
+        let options = parse("small --target ringlog recover --rounds 5").expect("a good line");
+        assert_eq!(options.rows, [Row::Small, Row::Recover]);
         assert_eq!(
             (options.rounds, options.contenders),
             (5, vec![Contender::Ringlog])
@@ -338,7 +301,7 @@ mod tests {
     fn only_the_default_rounds_of_the_summary_have_a_default_time_limit() {
         let is_limited = |line| parse(line).expect("a good line").time_limit.is_some();
         assert_eq!(
-            ["", "summary --write", "--rounds 3", "all"].map(is_limited),
+            ["", "summary --write", "--rounds 3", "small"].map(is_limited),
             [true, true, false, false]
         );
     }
@@ -348,7 +311,7 @@ mod tests {
         for line in ["--against builds/old", "--against-set ringlog.io.backend=epoll"] {
             let options = parse(line).expect("a good line");
             assert_eq!(
-                options.contenders_of(Row::Behind),
+                options.contenders_of(Row::Small),
                 [Contender::Ringlog, Contender::Other]
             );
             assert!(!options.line.contains("builds"));

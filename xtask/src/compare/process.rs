@@ -52,13 +52,6 @@ fn seconds_in(stat: &str) -> Option<f64> {
     Some((ticks.next()?? + ticks.next()??) / 100.0)
 }
 
-/// Number of open file descriptors.
-pub fn fds(pid: u32) -> Done<f64> {
-    let path = format!("/proc/{pid}/fd");
-    let entries = fs::read_dir(&path).map_err(|why| format!("{path}: {why}"))?;
-    Ok(entries.count() as f64)
-}
-
 pub fn is_alive(pid: u32) -> bool {
     Path::new(&format!("/proc/{pid}")).exists()
 }
@@ -78,12 +71,10 @@ mod tests {
         assert_eq!(seconds_in("12 (short) S 1"), None);
     }
 
-    /// Wrong values here would make the idle row useless.
     #[test]
     fn figures_of_this_process_are_read() {
         let us = std::process::id();
         assert!(is_alive(us));
         assert!(rss_kib(us).expect("our own status") > 100.0);
-        assert!(fds(us).expect("our own descriptors") >= 3.0);
     }
 }

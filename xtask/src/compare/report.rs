@@ -42,11 +42,6 @@ fn head(session: &Session) -> String {
         true => " **This is a --quick run: the figures mean nothing.**",
         false => "",
     };
-    let not_done: String = session
-        .not_done
-        .iter()
-        .map(|what| format!(" Not equal for both brokers: {what}."))
-        .collect();
     let mut short_rows: BTreeMap<(Disk, usize), Vec<String>> = BTreeMap::new();
     for (disk, row) in session.options.schedule() {
         let rounds = session.rounds_begun.get(&(disk, row)).copied().unwrap_or(0);
@@ -76,7 +71,7 @@ fn head(session: &Session) -> String {
     };
     format!(
         "`{}`: {rounds} in turns; {}{kafka}; broker on core 0, load on core 1, loopback TCP.{quick}\n\
-         Machine: {cores} cores ({}), {memory}, Linux {}; local disk: {}. {}.{not_done}{shortened}\n",
+         Machine: {cores} cores ({}), {memory}, Linux {}; local disk: {}. {}.{shortened}\n",
         session.options.line,
         session.version,
         of("/proc/cpuinfo", "model name"),
@@ -201,12 +196,12 @@ mod tests {
     fn the_table_has_medians_rounds_and_ratios() {
         let mut figures = Figures::default();
         for value in [30.0, 10.0, 20.0] {
-            figures.add(Row::Cold, "x", "MB/s", Contender::Ringlog, value);
+            figures.add(Row::Small, "x", "MB/s", Contender::Ringlog, value);
         }
-        figures.add(Row::Cold, "x", "MB/s", Contender::Other, 40.0);
+        figures.add(Row::Small, "x", "MB/s", Contender::Other, 40.0);
         assert_eq!(
             table(&figures),
-            "| row | what | | ringlog | other | ratio |\n|---|---|---|---|---|---|\n| cold, local disk | x | MB/s | 20 (30; 10; 20) | 40 | 0.5 |\n"
+            "| row | what | | ringlog | other | ratio |\n|---|---|---|---|---|---|\n| small, local disk | x | MB/s | 20 (30; 10; 20) | 40 | 0.5 |\n"
         );
     }
 }

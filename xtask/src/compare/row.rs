@@ -2,7 +2,7 @@
 
 use super::stage::Stage;
 
-/// In the order of the tables. The rows up to [`Row::Disk`] are the summary.
+/// In the order of the tables.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Row {
     Spread6x15,
@@ -16,26 +16,9 @@ pub enum Row {
     FirstRead,
     Recover,
     Disk,
-    Encrypted,
-    Returning,
-    Replicas,
-    Produce,
-    Batches,
-    Behind,
-    Cold,
-    Neighbour,
-    Partitions,
-    Restart,
-    Idle,
-    Start,
-    Groups,
-    Transactions,
-    Tls,
-    Permissions,
-    Ceiling,
 }
 
-const NAMES: [(Row, &str); 28] = [
+const NAMES: [(Row, &str); 11] = [
     (Row::Spread6x15, "6x15"),
     (Row::Spread6x63, "6x63"),
     (Row::Spread100x15, "100x15"),
@@ -47,23 +30,6 @@ const NAMES: [(Row, &str); 28] = [
     (Row::FirstRead, "first-read"),
     (Row::Recover, "recover"),
     (Row::Disk, "disk"),
-    (Row::Encrypted, "6x63-tls"),
-    (Row::Returning, "returning"),
-    (Row::Replicas, "replicas"),
-    (Row::Produce, "produce"),
-    (Row::Batches, "batches"),
-    (Row::Behind, "behind"),
-    (Row::Cold, "cold"),
-    (Row::Neighbour, "neighbour"),
-    (Row::Partitions, "partitions"),
-    (Row::Restart, "restart"),
-    (Row::Idle, "idle"),
-    (Row::Start, "start"),
-    (Row::Groups, "groups"),
-    (Row::Transactions, "transactions"),
-    (Row::Tls, "tls"),
-    (Row::Permissions, "permissions"),
-    (Row::Ceiling, "ceiling"),
 ];
 
 impl Row {
@@ -74,8 +40,7 @@ impl Row {
     /// The row, or the set of rows, with this name.
     pub fn named(name: &str) -> Option<Vec<Row>> {
         match name {
-            "all" => Some(NAMES.map(|(row, _)| row).to_vec()),
-            "summary" => Some(Row::summary()),
+            "all" | "summary" => Some(Row::summary()),
             "spread" => Some(
                 Row::summary()
                     .into_iter()
@@ -90,15 +55,7 @@ impl Row {
     }
 
     pub fn summary() -> Vec<Row> {
-        NAMES
-            .into_iter()
-            .map(|(row, _)| row)
-            .filter(|row| row.is_in_summary())
-            .collect()
-    }
-
-    pub fn is_in_summary(self) -> bool {
-        self <= Row::Disk
+        NAMES.map(|(row, _)| row).to_vec()
     }
 
     /// The topic on which the brokers take turns. Rows without one start their own brokers.
@@ -106,7 +63,6 @@ impl Row {
         match self {
             Row::Retention => Some(Stage::Retained),
             Row::Spread1000x2 => Some(Stage::Shared),
-            Row::Encrypted | Row::Returning => Some(Stage::PerTurn),
             _ => (self <= Row::FirstRead).then_some(Stage::PerTurn),
         }
     }
@@ -118,7 +74,7 @@ mod tests {
 
     #[test]
     fn every_row_is_found_by_its_name() {
-        assert_eq!(NAMES.len(), Row::Ceiling as usize + 1);
+        assert_eq!(NAMES.len(), Row::Disk as usize + 1);
         for (row, _) in NAMES {
             assert_eq!(Row::named(row.name()), Some(vec![row]));
         }

@@ -1,28 +1,20 @@
 //! One run of `compare`: options, programs and results.
 
-use super::broker::{Broker, Contender, Home};
+use super::broker::{Broker, Contender};
 use super::case::{Case, Disk};
 use super::figures::{Figures, Mark};
 use super::load::{self, Length, Load, Report};
 use super::options::Options;
 use super::place::remove_leftovers;
 use super::row::Row;
-use super::warming::Warming;
-use super::{
-    behind, coordinators, estimate, idle, machine, partitions, produce, profile, reading, replicas, report,
-    restart, security, turns,
-};
+use super::{estimate, machine, profile, report, restart, turns};
 use crate::build;
 use crate::cloud_disk::CloudDisk;
 use crate::install;
 use crate::shell::{self, Done};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
-
-/// Load on the measured topic before the measurement, to create its first files and connections.
-const SHORT_WARM_UP: Duration = Duration::from_secs(2);
-const WARM_UP: &str = "warm-up";
 
 pub struct Session {
     pub options: Options,
@@ -30,8 +22,6 @@ pub struct Session {
     pub jars: Option<PathBuf>,
     pub figures: Figures,
     pub notes: Vec<String>,
-    /// Preparations that this machine or user did not allow. The figures are still valid, but less comparable.
-    pub not_done: BTreeSet<String>,
     pub cloud_disk: Option<CloudDisk>,
     /// Rows whose first round has not begun.
     waiting: Vec<(Disk, Row)>,
@@ -57,7 +47,7 @@ impl Session {
         let jars = has_kafka.then(install::kafka).transpose()?;
         let binary = match &options.binary {
             Some(binary) => binary.clone(),
-            None => build::dist_broker()?,
+            None => build::release_broker()?,
         };
         let began = Instant::now();
         let version = shell::output(shell::program(&binary).arg("--version"))?;
@@ -69,7 +59,6 @@ impl Session {
             jars,
             figures: Figures::default(),
             notes: Vec::new(),
-            not_done: BTreeSet::new(),
             cloud_disk: cloud_disk.transpose().map_err(with_advice)?,
             waiting,
             round: 0,
@@ -98,12 +87,15 @@ impl Session {
                 }
                 let (case, place) = (Case { disk, ..row.into() }, &self.place(disk));
                 for contender in self.contenders(row) {
-                    Run {
+                    let run = Run {
                         case,
                         contender,
                         place,
-                    }
-                    .alone(&mut self);
+                    };
+                    run.attempt(&mut self, |session| match row {
+                        Row::Disk => run.measure_disk(session),
+                        _ => restart::recover(&run, session),
+                    });
                 }
                 report::save(&self)?;
             }
@@ -172,14 +164,6 @@ impl Session {
         }
         contenders
     }
-
-    /// Gives the next broker the same memory and disk as the one before.
-    pub fn reset_machine(&mut self, place: &Path) {
-        self.not_done
-            .extend(machine::reset(place, self.options.scale.memory_settles));
-        // the program must be in the page cache again, because its start is measured; formatting Kafka's storage reads Kafka's jars
-        let _ = std::fs::read(&self.binary);
-    }
 }
 
 /// One case with one broker, in one round.
@@ -209,61 +193,9 @@ impl Run<'_> {
         measured.is_ok()
     }
 
-    /// Measures a row that starts its own brokers.
-    fn alone(&self, session: &mut Session) {
-        // These rows take seconds, and the reset of the machine takes a minute.
-        let is_brief = self.case.row.is_in_summary() || self.case.row == Row::Replicas;
-        if !is_brief {
-            session.reset_machine(self.place);
-        }
-        self.attempt(session, |session| self.measure(session));
-        if !is_brief && self.contender != Contender::Ceiling {
-            std::thread::sleep(session.options.scale.settle);
-            if let Err(why) = self.measure_disk(session) {
-                session
-                    .not_done
-                    .insert(format!("the disk was not measured ({why})"));
-            }
-        }
-    }
-
-    fn measure(&self, session: &mut Session) -> Done {
-        match self.case.row {
-            Row::Replicas => replicas::measure(self, session),
-            Row::Recover => restart::recover(self, session),
-            Row::Disk => self.measure_disk(session),
-            Row::Produce => produce::large(self, session),
-            Row::Batches => produce::batches(self, session),
-            Row::Ceiling => produce::ceiling(self, session),
-            Row::Behind => behind::measure(self, session),
-            Row::Cold => reading::cold(self, session),
-            Row::Neighbour => reading::neighbour(self, session),
-            Row::Partitions => partitions::measure(self, session),
-            Row::Restart => restart::measure(self, session),
-            Row::Idle => idle::partitions(self, session),
-            Row::Start => idle::start(self, session),
-            Row::Groups => coordinators::groups(self, session),
-            Row::Transactions => coordinators::transactions(self, session),
-            Row::Tls => security::tls(self, session),
-            Row::Permissions => security::permissions(self, session),
-            row => Err(format!("{} is measured in turns", row.name())),
-        }
-    }
-
-    /// Creates an empty data directory for this broker, which is not warm yet.
-    pub fn home(&self, session: &mut Session) -> Done<Home> {
-        session.is_unsteady = false;
-        Home::make(session, self.contender, self.place)
-    }
-
     /// Adds a figure to a line of this row.
     pub fn add(&self, session: &mut Session, what: &str, unit: &'static str, value: f64) {
-        self.add_to(self.case.row, session, what, unit, value);
-    }
-
-    /// Adds a figure to a line of another row.
-    pub fn add_to(&self, row: Row, session: &mut Session, what: &str, unit: &'static str, value: f64) {
-        let case = Case { row, ..self.case };
+        let case = self.case;
         eprintln!("   {what}: {} {unit}", super::figures::number(value));
         session.figures.add(case, what, unit, self.contender, value);
         if session.is_unsteady {
@@ -274,15 +206,11 @@ impl Run<'_> {
     }
 
     /// Marks a line whose load used its whole core.
-    pub fn mark(&self, row: Row, session: &mut Session, what: &str, unit: &'static str, report: &Report) {
+    pub fn mark(&self, session: &mut Session, what: &str, unit: &'static str, report: &Report) {
         if report.is_load_saturated() {
-            session.figures.mark(
-                Case { row, ..self.case },
-                what,
-                unit,
-                self.contender,
-                Mark::Saturated,
-            );
+            session
+                .figures
+                .mark(self.case, what, unit, self.contender, Mark::Saturated);
         }
     }
 
@@ -308,65 +236,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Warms the broker with the load, on a topic of its own. That stays: its deletion would also free the memory that the broker has
-    /// warmed, and spare it the writes that are still to be done.
-    pub fn warm(&self, session: &mut Session, broker: &Broker<'_>, load: &Load) -> Done {
-        self.warm_on(session, broker, load, WARM_UP)?;
-        std::thread::sleep(session.options.scale.settle);
-        Ok(())
-    }
-
-    /// Warms the broker on the topic of the measurement.
-    pub fn warm_on(&self, session: &mut Session, broker: &Broker<'_>, load: &Load, topic: &str) -> Done {
-        self.warm_by(session, |session, length| {
-            load.warmth(&load.run(session, broker, topic, length)?)
-        })
-    }
-
-    /// Repeats a window of load until its figure no longer changes, or until the longest warm-up is over.
-    pub fn warm_by(
-        &self,
-        session: &mut Session,
-        mut window: impl FnMut(&Session, Length) -> Done<f64>,
-    ) -> Done {
-        let scale = &session.options.scale;
-        let (length, shortest, longest) = (scale.warm_window, scale.warm_min, scale.warm_max);
-        let mut warming = Warming::default();
-        let began = Instant::now();
-        while began.elapsed() < shortest || (began.elapsed() < longest && !warming.is_steady()) {
-            warming.add(window(session, Length::Seconds(Duration::ZERO, length))?);
-        }
-        let seconds = began.elapsed().as_secs();
-        if warming.is_steady() {
-            eprintln!("   warm after {seconds} s of load");
-        } else {
-            eprintln!("   still changing after {seconds} s of load");
-            session.is_unsteady = true;
-        }
-        Ok(())
-    }
-
-    /// Measures a load for the usual time, with a profile if --perf asks for it.
+    /// Measures a load, with a profile if --perf asks for it.
     pub fn timed(
-        &self,
-        session: &mut Session,
-        broker: &Broker<'_>,
-        load: &Load,
-        topic: &str,
-    ) -> Done<Report> {
-        let warmup = SHORT_WARM_UP.min(session.options.scale.measured);
-        self.timed_for(
-            session,
-            broker,
-            load,
-            topic,
-            warmup,
-            session.options.scale.measured,
-        )
-    }
-
-    /// Like [`Run::timed`], with other durations.
-    pub fn timed_for(
         &self,
         session: &Session,
         broker: &Broker<'_>,

@@ -1,14 +1,14 @@
 //! A stage is the topic on which the brokers take the turns of a row. It has the name of the row.
 
 use super::broker::Broker;
-use super::caches;
 use super::case::{Case, Durability};
 use super::load::{Length, Load};
 use super::row::Row;
 use super::session::Session;
 use super::spread::Spread;
 use crate::shell::Done;
-use std::path::PathBuf;
+use std::fs;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// The least that Kafka accepts.
@@ -160,10 +160,15 @@ pub fn remove(session: &Session, broker: &Broker<'_>, topic: &str) -> Done {
 }
 
 fn segments(broker: &Broker<'_>, topic: &str) -> Vec<PathBuf> {
-    broker
-        .home()
-        .paths()
-        .flat_map(|path| caches::segments_of(path, topic))
+    let entries = |folder: &Path| fs::read_dir(folder).into_iter().flatten().flatten();
+    let prefix = format!("{topic}-");
+    let partitions = broker.home().paths().flat_map(|path| entries(&path.join("data")));
+    let own = partitions.filter(|folder| folder.file_name().to_string_lossy().starts_with(&prefix));
+    let files = own
+        .flat_map(|folder| entries(&folder.path()))
+        .map(|file| file.path());
+    files
+        .filter(|file| file.extension().is_some_and(|extension| extension == "log"))
         .collect()
 }
 

@@ -7,7 +7,7 @@ use super::load::{Load, Report};
 use super::row::Row;
 use super::session::{Run, Session};
 use super::spread::Spread;
-use super::{backlog, latency, machine, process, produce, warm_up};
+use super::{backlog, machine, process, warm_up};
 use crate::shell::Done;
 use std::time::{Duration, Instant};
 
@@ -18,7 +18,7 @@ const LAST_WRITES: Duration = Duration::from_millis(300);
 
 pub fn measure(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>) -> Done {
     let row = run.case.row;
-    let reads_backlog = matches!(row, Row::FirstRead | Row::Returning);
+    let reads_backlog = row == Row::FirstRead;
     if session.round == 0 && run.contender == Contender::Kafka && !reads_backlog {
         warm_up::for_row(session, broker, row)?;
     }
@@ -50,7 +50,7 @@ fn bench(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>) -> Done {
     // Some file systems have no device with counters.
     let written_before = machine::bytes_written(run.place).ok();
     let compiler = Compiler::watch(broker);
-    let report = run.timed_for(
+    let report = run.timed(
         session,
         broker,
         &load(row)?,
@@ -83,9 +83,13 @@ fn bench(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>) -> Done {
 /// The load that writes the records of a row.
 pub fn load(row: Row) -> Done<Load> {
     match (row, Spread::of(row)) {
-        (Row::Small, _) => Ok(produce::one_record()),
-        (Row::Light, _) => Ok(latency::light()),
-        (Row::Encrypted, Some(spread)) => Ok(spread.load().encrypted()),
+        (Row::Small, _) => Ok(Load::new(
+            "produce --record-bytes 1024 --batch-records 1 --connections 256 --in-flight 1 --acks all",
+        )),
+        // With the five requests in flight and the `batch.size` of Kafka's producer, a slow broker gets larger batches instead of a queue.
+        (Row::Light, _) => Ok(Load::new(
+            "latency --rate 2000 --record-bytes 1024 --coalesce 15 --in-flight 5 --acks all",
+        )),
         (_, Some(spread)) => Ok(spread.load()),
         (_, None) => Err(format!("{} has no load of `ringlog bench`", row.name())),
     }
@@ -96,12 +100,9 @@ pub fn title(row: Row) -> String {
     let spread = Spread::of(row).map(Spread::title).unwrap_or_default();
     match row {
         Row::Retention => format!("{spread}, retention at work"),
-        Row::Encrypted => format!("{spread}, TLS"),
-        Row::Replicas => format!("{spread}, three replicas on one core"),
         Row::Small => "256 producers of single records".to_owned(),
         Row::Light => "2,000 records/s from producer to consumer".to_owned(),
         Row::FirstRead => "the first consumer reads what was just written".to_owned(),
-        Row::Returning => "a consumer returns, and reads its backlog".to_owned(),
         _ => spread,
     }
 }
@@ -116,7 +117,7 @@ pub fn add_report(run: &Run<'_>, session: &mut Session, report: &Report) -> Done
     add(P99, report.milliseconds("p99_us")?);
     add("p99.9 ms", report.milliseconds("p999_us")?);
     add("load's core busy %", report.load_busy() * 100.0);
-    run.mark(run.case.row, session, &name, RATE, report);
+    run.mark(session, &name, RATE, report);
     Ok(())
 }
 

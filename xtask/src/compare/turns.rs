@@ -66,11 +66,7 @@ fn home(session: &Session, contender: Contender, disk: Disk) -> Done<Home> {
         Contender::Kafka => Home::of_kafka_on_all_disks(session)?,
         _ => Home::make(session, contender, &session.place(disk))?,
     };
-    let home = home.with_prompt_retention()?;
-    match session.options.rows.contains(&Row::Encrypted) {
-        true => home.with_tls(),
-        false => Ok(home),
-    }
+    home.with_prompt_retention()
 }
 
 fn start<'home>(session: &Session, home: &'home Home) -> Done<Broker<'home>> {

@@ -16,8 +16,6 @@ const PARTITIONS: u32 = 48;
 const SEGMENTS: &str = "segment.bytes=5242880";
 /// Before its first round, a row warms a JVM for at most this many windows.
 const ROW_WINDOWS_MAX: usize = 3;
-/// The same for TLS, which has much code of its own.
-const TLS_WINDOWS_MAX: usize = 30;
 
 /// ringlog only needs to create its journal and its buffers. Kafka gets all loads, until its compiler is nearly idle.
 pub fn run(session: &Session, broker: &Broker<'_>) -> Done {
@@ -31,7 +29,7 @@ pub fn run(session: &Session, broker: &Broker<'_>) -> Done {
     // With a second core, the compiler gets about twice as far in the same time.
     pin(broker, &format!("{BROKER_CORE},{LOAD_CORE}"))?;
     let began = Instant::now();
-    while began.elapsed() < scale.shared_warm_max {
+    while began.elapsed() < scale.warm_max {
         let compiler = Compiler::watch(broker);
         for durability in Durability::ALL {
             // A Kafka that is not warm shows in the marks of its figures.
@@ -50,11 +48,7 @@ pub fn run(session: &Session, broker: &Broker<'_>) -> Done {
 
 /// A new load makes a JVM compile further code, and compile some again.
 pub fn for_row(session: &Session, broker: &Broker<'_>, row: Row) -> Done {
-    let windows_max = match row {
-        Row::Encrypted => TLS_WINDOWS_MAX,
-        _ => ROW_WINDOWS_MAX,
-    };
-    for _ in 0..windows_max {
+    for _ in 0..ROW_WINDOWS_MAX {
         let compiler = Compiler::watch(broker);
         turn::load(row)?.run(session, broker, row.name(), window(session))?;
         if !compiler.is_busy() || session.options.scale.is_quick {
