@@ -34,9 +34,11 @@ pub fn gate_broker() -> Done<PathBuf> {
     Ok(broker_in("debug"))
 }
 
-/// Builds the broker that `cargo run --release` and `cargo install` give a user.
+/// Builds the broker that `cargo run --release`, `cargo install` and the packages give a user.
 pub fn release_broker() -> Done<PathBuf> {
-    broker_of("release")
+    shell::step("building the release broker");
+    shell::run(shell::cargo().args(RELEASE))?;
+    Ok(broker_in("release"))
 }
 
 /// The broker that `RINGLOG_TEST_BINARY` names, such as that of a package. Without the variable, it is the one that `build` makes.
@@ -44,17 +46,13 @@ pub fn tested_broker(build: Broker) -> Done<PathBuf> {
     std::env::var_os("RINGLOG_TEST_BINARY").map_or_else(build, |file| Ok(file.into()))
 }
 
-/// Builds the broker of packages and measurements.
-pub fn dist_broker() -> Done<PathBuf> {
-    broker_of("dist")
-}
-
 /// Without this feature, crc32c calls a function for every 8 bytes on ARM64. ARMv8.1 requires the instruction.
 const INLINE_CRC: &str = "--config=target.aarch64-unknown-linux-gnu.rustflags=['-Ctarget-feature=+crc']";
+const RELEASE: [&str; 5] = ["build", "--release", "--quiet", "--bin=ringlog", INLINE_CRC];
 
 /// Builds the broker of packages for another architecture.
 pub fn cross_broker(triple: &str, linker: &str) -> Done<PathBuf> {
-    shell::step(&format!("building the broker for {triple} with the profile dist"));
+    shell::step(&format!("building the release broker for {triple}"));
     // In .cargo/config.toml, Debian's name of the linker would break native builds on other distributions.
     let variable = format!("CARGO_TARGET_{}_LINKER", triple.to_uppercase().replace('-', "_"));
     let mut cargo = shell::cargo();
@@ -62,30 +60,8 @@ pub fn cross_broker(triple: &str, linker: &str) -> Done<PathBuf> {
         &variable,
         std::env::var_os(&variable).unwrap_or_else(|| linker.into()),
     );
-    shell::run(cargo.args([
-        "build",
-        "--profile=dist",
-        "--quiet",
-        "--bin=ringlog",
-        INLINE_CRC,
-        "--target",
-        triple,
-    ]))?;
-    Ok(broker_in(&format!("{triple}/dist")))
-}
-
-fn broker_of(profile: &str) -> Done<PathBuf> {
-    shell::step(&format!("building the broker with the profile {profile}"));
-    shell::run(shell::cargo().args([
-        "build",
-        "--profile",
-        profile,
-        "--quiet",
-        "--bin",
-        "ringlog",
-        INLINE_CRC,
-    ]))?;
-    Ok(broker_in(profile))
+    shell::run(cargo.args(RELEASE).args(["--target", triple]))?;
+    Ok(broker_in(&format!("{triple}/release")))
 }
 
 fn broker_in(folder: &str) -> PathBuf {

@@ -17,7 +17,7 @@ rows (all of them if none is named):
   --rounds N      interleaved rounds, of which the table has the median (default 3)
   --target LIST   of etcd, quorum, zookeeper, kafka (default: all of them)
   --quick         short runs and one round, to test the command; the figures mean nothing
-  --binary FILE   the ringlog to measure (default: build the profile dist)
+  --binary FILE   the ringlog to measure (default: a release build)
 
 The tables go to target/compare/cluster.md. A ratio is the figure of ringlog divided by that of Kafka.";
 
@@ -49,7 +49,7 @@ pub fn run(arguments: &[String]) -> Done {
         Some(binary) => binary
             .canonicalize()
             .map_err(|why| format!("{}: {why}", binary.display()))?,
-        None => build::dist_broker()?,
+        None => build::release_broker()?,
     };
     shell::step("measuring clusters");
     shell::run(

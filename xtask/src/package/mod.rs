@@ -24,7 +24,7 @@ usage: cargo xtask package [KIND]... [OPTION]...
 
   KIND            deb, tarball or image (default: all three)
   --target NAME   amd64 or arm64, or Rust's target triple (default: this machine's architecture)
-  --binary FILE   package this program, and do not build one with the profile dist
+  --binary FILE   package this program, instead of a release build
   --out FOLDER    write the packages and SHA256SUMS there (default: target/package; for another architecture, target/package-arm64 or -amd64)";
 
 /// Writes one kind of package into the output folder, and returns its file. The tree is empty, for its files.

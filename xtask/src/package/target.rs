@@ -67,7 +67,7 @@ impl Target {
 
     pub fn build_broker(self) -> Done<PathBuf> {
         match self.is_native() {
-            true => build::dist_broker(),
+            true => build::release_broker(),
             false => build::cross_broker(&self.triple(), &self.tool("gcc")),
         }
     }
