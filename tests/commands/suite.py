@@ -76,6 +76,7 @@ PRINTING = {
     "copy": ["numbers", "numbers-again"],
     "log dump": ["{data}/numbers-0"],
     "log verify": ["{data}/numbers-0"],
+    "bench run": [str(ROOT / "benches/workloads/steady.yaml"), "--dry-run"],
     "bench produce": ["--records", "10"],
     "bench consume": ["--topic", "numbers", "--records", "10"],
     "bench latency": ["--records", "10"],
@@ -90,6 +91,8 @@ OTHERS = {"serve", "bench ceiling", "cluster quorum", "cluster unregister", "clu
           "cluster rebuild-quorum"}
 # Commands that need an open transaction or authentication: see tests/inspection.
 OTHERS |= {"transaction describe", "transaction abort", "token create", "token list", "token renew", "token expire"}
+# It needs the result of a run: see tests/records.
+OTHERS |= {"bench report"}
 # Commands that need a bucket: see tests/tiered.
 OTHERS |= {"topic restore", "cluster restore", "cluster upload"}
 # Commands that need a second cluster: see mirrors.py.

@@ -1,4 +1,4 @@
-"""Tests the commands that write, read and copy records, against kcat and Apache Kafka, and their progress on a terminal."""
+"""Tests the commands that write, read, copy and measure records, against kcat and Apache Kafka, and their progress on a terminal."""
 
 import sys
 from pathlib import Path
@@ -8,6 +8,7 @@ from suite import TARGET, Skip
 
 sys.path.append(str(Path(__file__).resolve().parent))
 
+import benchmarks
 import clusters
 import consuming
 import copying
@@ -32,7 +33,9 @@ def run(t):
     kafka = clusters.start_kafka(t)
     copying.run(t, tools, broker)
     screens.run(t, tools, broker)
+    benchmarks.run(t, tools, broker)
     clusters.login(t, tools)
+    benchmarks.with_kafka(t, kafka)
     clusters.with_kafka(t, tools, kafka)
     cluster = Cluster("quorum", settings={**STEADY, **QUICK}, name="records")
     t.keep(*cluster.nodes)
@@ -40,5 +43,6 @@ def run(t):
         screens.reassignment(t, cluster)
         clusters.replicas(t, cluster, tools)
         clusters.failover(t, cluster)
+        benchmarks.failover(t, cluster)
     if t.pace != "quick":
         clusters.unreplicated(t, tools)

@@ -24,7 +24,7 @@ use net::transport::Transport;
 use reactor::SendChunk;
 use uuid::Uuid;
 
-use super::produce_wire;
+use super::producer::wire as produce_wire;
 
 const PRODUCE: i16 = 0;
 const METADATA: i16 = 3;
@@ -230,7 +230,7 @@ mod tests {
         for version in SERVED[0].1.0..=SERVED[0].1.1 {
             let answer = numbered(&produce_answer(version).unwrap(), 7);
             let read = produce_wire::read_answer(version, &answer[4..]).unwrap();
-            assert_eq!((read.correlation_id, read.refused), (7, 0), "v{version}");
+            assert_eq!((read.correlation_id, read.refused.len()), (7, 0), "v{version}");
         }
         let server = Server {
             address: "127.0.0.1:9".parse().unwrap(),

@@ -1,22 +1,20 @@
 //! `ringlog bench consume`.
 
-use std::cell::{Cell, RefCell};
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
-use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use cli::CliError;
-use client::{AskError, Cluster, FetchConfig, OffsetSpec, Position, Topic, list_offsets};
-use kafka_protocol::messages::FetchRequest;
-use reactor::Instant;
-use reactor::join_all;
+use cli::{CliError, output};
+use client::{Cluster, OffsetSpec, list_offsets};
+use reactor::{Instant, join_all};
+use serde_json::json;
 
-use super::fetch_lane::FetchLane;
-use super::progress::Progress;
-use super::tally::{Result as Figures, Tally};
-use super::usage::Watch;
-use super::{Common, fetch_wire};
+use crate::consumer::{Brought, Consumer, Place, Reader};
+use crate::flags::{self, Common, FetchLimits};
+use crate::leaders::Leaders;
+use crate::progress::Shown;
+use crate::run::Run;
 
 #[derive(Debug, Args)]
 pub struct Consume {
@@ -32,169 +30,155 @@ pub struct Consume {
     again: bool,
 }
 
-#[derive(Debug, Args)]
-pub struct FetchLimits {
-    /// Maximum bytes of a fetch response.
-    #[arg(long, value_name = "BYTES", default_value_t = 50 << 20)]
-    fetch_max_bytes: i32,
-    /// Maximum bytes of one partition in a fetch response.
-    #[arg(long, value_name = "BYTES", default_value_t = 1 << 20)]
-    partition_max_bytes: i32,
-    /// Minimum bytes of a fetch response, unless --fetch-max-wait-ms is over.
-    #[arg(long, value_name = "BYTES", default_value_t = 1)]
-    fetch_min_bytes: i32,
-    /// How long the broker may wait for --fetch-min-bytes.
-    #[arg(long, value_name = "MS", default_value_t = 500)]
-    fetch_max_wait_ms: u32,
-}
-
-impl FetchLimits {
-    pub fn config(&self) -> FetchConfig {
-        FetchConfig {
-            max_wait: Duration::from_millis(self.fetch_max_wait_ms.into()),
-            min_bytes: self.fetch_min_bytes,
-            max_bytes: self.fetch_max_bytes,
-            partition_max_bytes: self.partition_max_bytes,
-        }
-    }
-}
-
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum From {
     Earliest,
     Latest,
 }
 
-/// The end of a run: a number of records, a time, or the ends of the partitions at the start of the run.
-struct Finish {
+/// Counts the fetches until the end of a run: a number of records, a time, or the ends that the partitions had at its start.
+struct Fetches {
+    run: Rc<Run>,
     records_left: Cell<u64>,
-    until: Option<Instant>,
-    ends: Option<BTreeMap<i32, i64>>,
     starts: BTreeMap<i32, i64>,
+    ends: Option<BTreeMap<i32, i64>>,
     again: bool,
+    /// A run without a time must not wait for ever for records that nobody produces.
+    needs_records: bool,
+    brought_at: Cell<Instant>,
+    /// Whether the last fetch has come back empty.
+    is_idle: Cell<bool>,
 }
 
 impl Consume {
     pub fn run(self) -> Result<(), CliError> {
         self.common
-            .run("fetch to answer", async |cluster| self.measure(&cluster).await)
+            .target
+            .run(async |cluster| self.measure(&cluster).await)
     }
 
-    async fn measure(&self, cluster: &Cluster) -> Result<Figures, CliError> {
-        let topic = self.common.topic(cluster).await?;
-        let partitions: Vec<i32> = topic.partitions.iter().map(|partition| partition.index).collect();
-        let starts = list_offsets(cluster, &topic.name, &partitions, OffsetSpec::Earliest).await?;
-        let ends = list_offsets(cluster, &topic.name, &partitions, OffsetSpec::Latest).await?;
-        let begin = match self.from {
-            From::Earliest => &starts,
-            From::Latest => &ends,
+    async fn measure(&self, cluster: &Cluster) -> Result<(), CliError> {
+        let common = &self.common;
+        let topic = match common.describes_topic() {
+            true => common.topic(cluster).await?,
+            false => cluster.topic(common.topic_name()).await?,
         };
-        let lanes = lanes(cluster, &self.common, &topic, begin, self.limits.config()).await?;
-        let start = reactor::now();
-        let warmup = Duration::from_secs_f64(self.common.warmup.max(0.0));
-        let tally = Rc::new(RefCell::new(Tally::new(start + warmup)));
-        let is_bounded = self.common.records.is_some() || self.common.seconds.is_some();
-        let finish = Rc::new(Finish {
-            records_left: Cell::new(self.common.records.unwrap_or(u64::MAX)),
-            until: self
-                .common
-                .seconds
-                .map(|seconds| start + warmup + Duration::from_secs_f64(seconds.max(0.0))),
-            ends: (self.again || !is_bounded).then_some(ends),
+        let starts = list_offsets(cluster, &topic.name, &topic.indexes(), OffsetSpec::Earliest).await?;
+        let ends = list_offsets(cluster, &topic.name, &topic.indexes(), OffsetSpec::Latest).await?;
+        let begin = if self.from == From::Earliest {
+            &starts
+        } else {
+            &ends
+        };
+        let is_bounded = common.records.is_some() || common.seconds.is_some();
+        let again = self.again && is_bounded;
+        // Connections share a partition only if its records are read repeatedly anyway.
+        let shares = common.shares(&topic, again);
+        if shares.len() < common.shares(&topic, true).len() {
+            output::warn(&format!(
+                "the run has {}: each needs a partition of its own",
+                output::number::counted(shares.len(), "connection")
+            ));
+        }
+        let run = Run::new(cluster.timeout(), 0);
+        let leaders = Leaders::new(Leaders::finder(cluster), topic.clone());
+        let consumers = connect(cluster, &run, &leaders, &shares, begin, &self.limits).await?;
+        let settings = flags::merged([
+            flags::settings("consume", cluster.bootstrap(), "fetch to answer"),
+            common.to_json(&topic),
+            self.limits.to_json(),
+            json!({"from": format!("{:?}", self.from).to_lowercase(), "again": again}),
+        ]);
+        let progress = common.progress(Shown::Requests, common.records)?;
+        run.begin(reactor::now(), common.warmup, common.seconds);
+        let fetches = Rc::new(Fetches {
+            run: run.clone(),
+            records_left: Cell::new(common.records.unwrap_or(u64::MAX)),
             starts,
-            again: self.again && is_bounded,
+            ends: (again || !is_bounded).then_some(ends),
+            again,
+            needs_records: common.seconds.is_none(),
+            brought_at: Cell::new(run.start()),
+            is_idle: Cell::new(false),
         });
-        let watch = Watch::start(self.common.watch_pid, start + warmup);
-        let progress = Progress::start(tally.clone(), &self.common, None);
-        join_all(
-            lanes
-                .into_iter()
-                .map(|lane| consume(lane, finish.clone(), tally.clone())),
-        )
-        .await;
-        let usage = watch.finish();
-        drop(progress);
-        Ok(tally.borrow().result(usage))
+        let reading = consumers.into_iter().map(|consumer| {
+            let fetches = fetches.clone();
+            reactor::spawn(async move { consumer.read(&*fetches).await })
+        });
+        run.supervise_requests(&progress, common.watch_pid, join_all(reading))
+            .await;
+        if run.is_over() && !(fetches.is_idle.get() && run.tally.borrow().has_no_errors()) {
+            run.lasted_until(run.until());
+        }
+        let figures = run.figures_of(&run.tally);
+        if self.from == From::Earliest && figures.records == 0 {
+            run.fail(format!("topic {} had no records to measure", topic.name));
+        } else if self.from == From::Earliest && fetches.is_idle.get() && common.seconds.is_some() {
+            output::warn(
+                "the run has reached the end of the topic, and its idle time is left out; --again keeps reading",
+            );
+        }
+        common.report(&run, progress, &figures, settings)
     }
 }
 
-/// Opens a connection for each share, at its start offsets.
-pub async fn lanes(
+/// A consumer for each share of partitions, at these offsets.
+pub async fn connect(
     cluster: &Cluster,
-    common: &Common,
-    topic: &Topic,
-    begin: &BTreeMap<i32, i64>,
-    config: FetchConfig,
-) -> Result<Vec<FetchLane>, CliError> {
-    let mut lanes = Vec::new();
-    for share in common.shares(topic) {
-        let client = cluster.broker(share.broker).await?;
-        let version = client
-            .version_of::<FetchRequest>()
-            .map_err(AskError::from)?
-            .min(fetch_wire::VERSIONS.1);
-        let position = |partition: &i32| {
-            begin.get(partition).map(|offset| Position {
-                partition: *partition,
-                offset: *offset,
-            })
-        };
-        let positions = share.partitions.iter().filter_map(position).collect();
-        let endpoint = cluster.endpoint(share.broker).await?;
-        let lane = FetchLane::connect(&endpoint, version, &topic.name, positions, config).await;
-        lanes.push(lane.map_err(CliError::Connection)?);
+    run: &Rc<Run>,
+    leaders: &Rc<Leaders>,
+    shares: &[Vec<i32>],
+    offsets: &BTreeMap<i32, i64>,
+    limits: &FetchLimits,
+) -> Result<Vec<Consumer>, CliError> {
+    let mut consumers = Vec::new();
+    for partitions in shares {
+        let place = |partition: &i32| Some(Place::new(*partition, *offsets.get(partition)?));
+        let places = partitions.iter().filter_map(place).collect();
+        let consumer = Consumer::new(run.clone(), leaders.clone(), places, limits.config());
+        consumer.connect(cluster).await?;
+        consumers.push(consumer);
     }
-    Ok(lanes)
+    Ok(consumers)
 }
 
-async fn consume(mut lane: FetchLane, finish: Rc<Finish>, tally: Rc<RefCell<Tally>>) {
-    while !finish.is_reached(&mut lane) {
-        let asked = reactor::now();
-        match lane.fetch(|_| ()).await {
-            Ok(brought) => {
-                let mut tally = tally.borrow_mut();
-                tally.completed(asked, reactor::now(), brought.records, brought.bytes);
-                finish
-                    .records_left
-                    .set(finish.records_left.get().saturating_sub(brought.records));
-                for (partition, error) in &brought.errors {
-                    tally.failed(1, || format!("partition {partition}: {error}"));
-                }
-                if !brought.errors.is_empty() {
-                    return;
-                }
-            }
-            Err(error) => {
-                tally.borrow_mut().failed(1, || error.to_string());
-                return;
-            }
-        }
-    }
-}
-
-impl Finish {
-    fn is_reached(&self, lane: &mut FetchLane) -> bool {
-        if self.records_left.get() == 0 || self.until.is_some_and(|until| reactor::now() >= until) {
-            return true;
-        }
-        let Some(ends) = &self.ends else { return false };
-        let is_at_end = |position: &Position| {
-            ends.get(&position.partition)
-                .is_none_or(|end| position.offset >= *end)
-        };
-        if !lane.positions().iter().all(is_at_end) {
+impl Reader for Fetches {
+    fn wants_more(&self, places: &[Rc<Place>]) -> bool {
+        if self.records_left.get() == 0 || self.run.is_over() {
             return false;
         }
-        let has_records = lane
-            .positions()
-            .iter()
-            .any(|position| self.starts.get(&position.partition) < ends.get(&position.partition));
-        if !self.again || !has_records {
-            return true;
+        let Some(ends) = &self.ends else { return true };
+        let is_before_end = |place: &Rc<Place>| Some(&place.offset.get()) < ends.get(&place.partition);
+        if self.again && !places.iter().any(is_before_end) {
+            for place in places {
+                place
+                    .offset
+                    .set(self.starts.get(&place.partition).copied().unwrap_or(0));
+            }
         }
-        for (partition, start) in &self.starts {
-            lane.seek(*partition, *start);
+        places.iter().any(is_before_end)
+    }
+
+    fn failed(&self, asked: Instant, why: &str) {
+        let mut tally = self.run.tally.borrow_mut();
+        tally.waited(asked, reactor::now(), 1);
+        tally.failed(1, || why.to_owned());
+    }
+
+    /// An empty fetch has waited for a producer, which says nothing about the broker.
+    fn fetched(&self, asked: Instant, now: Instant, brought: Brought) {
+        self.is_idle.set(brought.bytes == 0);
+        if brought.bytes > 0 {
+            self.run
+                .tally
+                .borrow_mut()
+                .completed(asked, now, brought.records, brought.bytes);
+            self.records_left
+                .set(self.records_left.get().saturating_sub(brought.records));
+            self.brought_at.set(now);
+        } else if self.needs_records && self.brought_at.get() + self.run.timeout <= now {
+            let ms = self.run.timeout.as_millis();
+            self.run.fail(format!("no further record has come for {ms} ms"));
         }
-        false
     }
 }

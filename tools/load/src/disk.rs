@@ -15,8 +15,9 @@ use reactor::{AlignedBuf, DirectFile, File, OpenMode};
 use serde_json::json;
 
 use super::disk_files::{self, Files};
-use super::load::Text;
-use super::tally::{Result as Figures, Tally};
+use super::figures::Figures;
+use super::payload::Text;
+use super::tally::Tally;
 use super::usage::own_seconds;
 
 /// Large enough that the timed writes rarely return to the same block within a second.

@@ -13,8 +13,9 @@ use reactor::{BLOCK_BYTES, DirectFile, File};
 use serde_json::{Value, json};
 
 use super::disk::{FILE_BYTES, aligned, growing_file, with_cpu_seconds};
-use super::load::Text;
-use super::tally::{Result as Figures, Tally};
+use super::figures::Figures;
+use super::payload::Text;
+use super::tally::Tally;
 
 /// The untimed writes that give every block its first content.
 const FILL_BYTES: usize = 1 << 20;

@@ -8,16 +8,17 @@ use clap::Args;
 use cli::arguments::parse_pair;
 use cli::target::{Target, on_reactor};
 use cli::{CliError, output};
-use client::{Acks, AskError, ClientConfig, Cluster, Endpoint, NewTopic, Topic};
+use client::{Acks, AskError, ClientConfig, Cluster, NewTopic, Topic};
 use kafka_protocol::messages::ProduceRequest;
 use net::frame::next_frame;
 use reactor::{Instant, SendChunk};
 use serde_json::json;
 use types::ErrorCode;
 
-use super::load::Load;
-use super::produce_lane::LaneError;
-use super::produce_wire::{self, RequestTemplate, read_answer};
+use super::leaders::{Connection, LinkError};
+use super::payload::Payload;
+use super::producer::Due;
+use super::producer::wire::{self, Frames, read_answer};
 
 /// Pause between two tries, which is also the precision of the result.
 const PAUSE: Duration = Duration::from_millis(1);
@@ -76,7 +77,7 @@ impl FirstAck {
     }
 
     async fn measure(&self) -> Result<Steps, CliError> {
-        let load = Load::build(1, 1024, engine::batch::Codec::None, reactor::wall_ms())?;
+        let load = Payload::of_text(1, 1024, engine::batch::Codec::None);
         let begun = reactor::now();
         let deadline = begun + Duration::from_millis(self.target.timeout_ms);
         let config = ClientConfig {
@@ -135,19 +136,15 @@ async fn retry_until<T>(
     }
 }
 
-async fn produce(cluster: &Cluster, topic: &Topic, load: &Load) -> Result<(), CliError> {
+async fn produce(cluster: &Cluster, topic: &Topic, load: &Payload) -> Result<(), CliError> {
     let Some(last) = topic.partitions.last() else {
         return Err(CliError::Usage(format!("topic {} has no partitions", topic.name)));
     };
-    let client = cluster.broker(last.leader).await?;
-    let version = client
-        .version_of::<ProduceRequest>()
-        .map_err(AskError::from)?
-        .min(produce_wire::VERSIONS.1);
-    let request = RequestTemplate::one(version, &topic.name, last.index, Acks::All);
-    let mut pieces = Vec::new();
-    request.write(0, || load.batch(0), &mut pieces);
-    let error = ask(&cluster.endpoint(last.leader).await?, version, pieces)
+    let connection = Connection::open::<ProduceRequest>(cluster, last.leader, wire::VERSIONS.1).await?;
+    let batch = load.batch(&[Due::unkeyed(reactor::now(), 1)], None, reactor::wall_ms())?;
+    let mut frames = Frames::new(connection.version, &topic.name, Acks::All);
+    frames.write(0, vec![(last.index, batch)]);
+    let error = ask(&connection, frames.take())
         .await
         .map_err(|error| CliError::Usage(error.to_string()))?;
     match error {
@@ -156,16 +153,17 @@ async fn produce(cluster: &Cluster, topic: &Topic, load: &Load) -> Result<(), Cl
     }
 }
 
-async fn ask(endpoint: &Endpoint, version: i16, pieces: Vec<SendChunk>) -> Result<ErrorCode, LaneError> {
-    let transport = endpoint.connect().await?;
+async fn ask(connection: &Connection, pieces: Vec<SendChunk>) -> Result<ErrorCode, LinkError> {
+    let transport = &connection.transport;
     transport.send(pieces).await?;
     let mut received = BytesMut::new();
     loop {
         if transport.recv(&mut received).await? == 0 {
-            return Err(LaneError::Closed);
+            return Err(LinkError::Closed);
         }
         if let Some(frame) = next_frame(&mut received, ANSWER_BYTES_MAX)? {
-            return Ok(read_answer(version, &frame)?.error);
+            let refused = read_answer(connection.version, &frame)?.refused;
+            return Ok(refused.into_values().next().unwrap_or(ErrorCode::None));
         }
     }
 }

@@ -26,10 +26,13 @@ use kafka_protocol::messages::{
 use net::client::{Client, ClientOptions};
 use reactor::join_all;
 use reactor::sync::Notify;
-use serde_json::{Value, json};
+use serde_json::json;
 use types::ErrorCode;
 
-use super::tally::Tally;
+use super::figures::Figures;
+use super::flags::parse_seconds;
+use super::progress::{Intervals, Progress, Shown};
+use super::run::Run;
 use super::usage::Watch;
 
 /// Kafka's default for consumers.
@@ -53,8 +56,8 @@ pub struct Groups {
     #[arg(long, value_enum, default_value = "classic")]
     protocol: Protocol,
     /// Seconds of heartbeats, and seconds of commits.
-    #[arg(long, value_name = "S", default_value_t = 10.0)]
-    seconds: f64,
+    #[arg(long, value_name = "S", default_value = "10", value_parser = parse_seconds)]
+    seconds: Duration,
     /// Members that commit offsets, each as fast as the broker answers.
     #[arg(long, value_name = "N", default_value_t = 64, value_parser = clap::value_parser!(u16).range(1..))]
     committers: u16,
@@ -89,18 +92,10 @@ struct Group {
 
 impl Groups {
     pub fn run(self) -> Result<(), CliError> {
-        let json = self.target.json;
-        let figures = self.target.run(async |cluster| self.measure(&cluster).await)?;
-        let to_text = || {
-            let lines = figures.as_object().into_iter().flatten();
-            let lines: Vec<String> = lines.map(|(name, value)| format!("{name}  {value}")).collect();
-            lines.join("\n")
-        };
-        output::emit(json, || figures.clone(), to_text);
-        Ok(())
+        self.target.run(async |cluster| self.measure(&cluster).await)
     }
 
-    async fn measure(&self, cluster: &Cluster) -> Result<Value, CliError> {
+    async fn measure(&self, cluster: &Cluster) -> Result<(), CliError> {
         let topic = NewTopic {
             partitions: i32::from(self.members),
             ..NewTopic::named(&self.topic)
@@ -145,21 +140,38 @@ impl Groups {
             let protocol = self.protocol;
             async move { beat(protocol, &group, &member).await }
         });
-        let heartbeats = heartbeats.await;
-        let commits = self.timed(
-            &group,
-            self.committers,
-            Duration::ZERO,
-            |group, member| async move { commit(&group, &member).await },
-        );
-        let commits = commits.await;
-        Ok(json!({
-            "members": self.members,
-            "stable_s": stable_s,
-            "stable_usage": joined.map(|usage| usage.to_json()),
-            "heartbeats": heartbeats,
-            "commits": commits,
-        }))
+        let (mut last, heartbeats) = heartbeats.await?;
+        let mut commits = None;
+        if last.is_whole() && heartbeats.errors == 0 {
+            let request = |group: Rc<Group>, member: Rc<Member>| async move { commit(&group, &member).await };
+            let (run, figures) = self
+                .timed(&group, self.committers, Duration::ZERO, request)
+                .await?;
+            (last, commits) = (run, Some(figures));
+        }
+        let to_json = || {
+            json!({
+                "members": self.members,
+                "stable_s": stable_s,
+                "stable_usage": joined.as_ref().map(|usage| usage.to_json()),
+                "heartbeats": heartbeats.to_json(),
+                "commits": commits.as_ref().map(Figures::to_json),
+            })
+        };
+        let to_text = || {
+            let members = output::number::counted(self.members.into(), "member");
+            let mut lines = vec![format!("the group of {members} was stable after {stable_s:.2} s")];
+            lines.extend(joined.as_ref().map(|usage| usage.to_text()));
+            lines.push(heartbeats.requests_to_text("heartbeats", "request to answer"));
+            lines.extend(
+                commits
+                    .as_ref()
+                    .map(|figures| figures.requests_to_text("commits", "request to answer")),
+            );
+            lines.join("\n")
+        };
+        output::emit(self.target.json, to_json, to_text);
+        last.verdict(commits.as_ref().unwrap_or(&heartbeats))
     }
 
     async fn connect(&self, endpoint: &Endpoint) -> Result<Vec<Rc<Member>>, CliError> {
@@ -191,31 +203,33 @@ impl Groups {
         count: u16,
         every: Duration,
         request: impl Fn(Rc<Group>, Rc<Member>) -> F,
-    ) -> Value {
-        let start = reactor::now();
-        let end = start + Duration::from_secs_f64(self.seconds.max(0.1));
-        let tally = RefCell::new(Tally::new(start));
-        let watch = Watch::start(self.watch_pid, start);
+    ) -> Result<(Rc<Run>, Figures), CliError> {
+        let progress = Progress::start(&Intervals::default(), self.target.json, Shown::Requests, None)?;
+        let run = Run::new(Duration::from_millis(self.target.timeout_ms), 0);
+        run.begin(
+            reactor::now(),
+            Duration::ZERO,
+            Some(self.seconds.max(Duration::from_millis(100))),
+        );
         let members = group.members.iter().take(count.into()).enumerate();
-        let loops = members.map(|(at, member)| {
-            let (tally, request) = (&tally, &request);
-            async move {
-                let mut next = start + every.mul_f64(at as f64 / f64::from(count));
-                while next < end {
-                    reactor::sleep_until(next).await;
-                    let asked = reactor::now();
-                    match request(group.clone(), member.clone()).await {
-                        Ok(()) => tally.borrow_mut().completed(asked, reactor::now(), 1, 0),
-                        Err(error) => tally.borrow_mut().failed(1, || error.to_string()),
-                    }
-                    next = (next + every).max(reactor::now());
+        let loops = members.map(async |(at, member)| {
+            let mut next = run.start() + every.mul_f64(at as f64 / f64::from(count));
+            while next < run.until() {
+                reactor::sleep_until(next).await;
+                let asked = reactor::now();
+                let answered = request(group.clone(), member.clone()).await;
+                let mut tally = run.tally.borrow_mut();
+                tally.completed(asked, reactor::now(), answered.is_ok().into(), 0);
+                if let Err(error) = answered {
+                    tally.failed(1, || error.to_string());
                 }
+                next = (next + every).max(reactor::now());
             }
         });
-        join_all(loops).await;
-        let usage = watch.finish();
-        let tally = tally.borrow();
-        tally.result(usage).to_json()
+        run.supervise_requests(&progress, self.watch_pid, join_all(loops))
+            .await;
+        let figures = run.figures_of(&run.tally);
+        Ok((run, figures))
     }
 }
 

@@ -4,40 +4,37 @@
 //! run. Latency counts from that time, so a broker that stalls cannot hide the stall by delaying the load
 //! (coordinated omission). Everything runs on one thread, so that `taskset` selects the core of the load.
 //!
-//! `pace` has the schedule and `load` builds batches. `produce_lane` and `fetch_lane` are connections
-//! that write and read frames themselves, because the general client would need more processor time than the
-//! broker. `tally` counts, and `usage` measures processor times. `first_ack` measures a start, and
-//! `ceiling` is a server without a broker's work, as an upper limit. `disk` and `disk_files` measure a disk alone.
-//! `groups` and `transactions` measure coordinators, `connections` handshakes and authentication.
+//! `schedule` says when records are due, and `payload` builds their batches. `producer` and `consumer` write and read frames
+//! themselves, because the general client would need more CPU time than the broker. `run` has the course of a run, `tally` counts,
+//! and `usage` measures CPU times. The other modules are commands.
 
 mod ceiling;
 mod connections;
 mod consume;
+mod consumer;
 mod disk;
 mod disk_files;
-mod fetch_lane;
-mod fetch_wire;
+mod figures;
 mod first_ack;
+mod flags;
 mod groups;
 mod latency;
-mod load;
-mod pace;
+mod leaders;
+mod payload;
 mod produce;
-mod produce_lane;
-mod produce_wire;
+mod producer;
 mod progress;
+mod report;
+mod run;
+mod schedule;
 mod setup;
-mod stamp;
 mod tally;
 mod transactions;
 mod usage;
+mod workload;
 
 use clap::{Args, Subcommand};
 use cli::CliError;
-use cli::arguments::{AcksArg, parse_codec, parse_pair};
-use cli::target::Target;
-use client::Cluster;
-use engine::batch::Codec;
 
 /// Measure a broker with an open-loop load and a histogram of latencies.
 #[derive(Debug, Args)]
@@ -48,6 +45,10 @@ pub struct Bench {
 
 #[derive(Debug, Subcommand)]
 enum Action {
+    /// Run a workload file of the OpenMessaging Benchmark, with producers and consumer groups like those of Kafka's Java client.
+    Run(workload::RunWorkload),
+    /// Write an HTML page that compares the JSON results of runs.
+    Report(report::Report),
     /// Produce pre-built batches. Latency: from the intended send time to the acknowledgement.
     Produce(produce::Produce),
     /// Fetch a topic as fast as possible, without decompression. Latency: of each fetch.
@@ -73,6 +74,8 @@ enum Action {
 impl Bench {
     pub fn run(self) -> Result<(), CliError> {
         match self.action {
+            Action::Run(command) => command.run(),
+            Action::Report(command) => command.run(),
             Action::Produce(command) => command.run(),
             Action::Consume(command) => command.run(),
             Action::Latency(command) => command.run(),
@@ -83,90 +86,5 @@ impl Bench {
             Action::Connections(command) => command.run(),
             Action::Transactions(command) => command.run(),
         }
-    }
-}
-
-/// Options that all loads share.
-#[derive(Debug, Args)]
-struct Common {
-    #[command(flatten)]
-    target: Target,
-    /// The topic. It is created with --partitions if it does not exist.
-    #[arg(long, value_name = "TOPIC", default_value = "ringlog-bench")]
-    topic: String,
-    /// Number of partitions, if the topic is created.
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(i32).range(1..))]
-    partitions: i32,
-    /// Number of replicas, if the topic is created. -1: the broker's default.replication.factor.
-    #[arg(long, value_name = "N", default_value_t = -1)]
-    replication_factor: i16,
-    /// A config, if the topic is created; can be repeated.
-    #[arg(long = "topic-config", value_name = "KEY=VALUE", value_parser = parse_pair)]
-    topic_configs: Vec<(String, String)>,
-    /// Connections to each broker that leads partitions of the topic.
-    #[arg(long, value_name = "C", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=4096))]
-    connections: u32,
-    /// Stop after this number of records.
-    #[arg(long, value_name = "N")]
-    records: Option<u64>,
-    /// Stop after this number of seconds, without the warm-up.
-    #[arg(long, value_name = "S")]
-    seconds: Option<f64>,
-    /// Seconds of warm-up, which are not measured.
-    #[arg(long, value_name = "S", default_value_t = 0.0)]
-    warmup: f64,
-    /// A process on this machine, usually the broker, whose processor time is also reported.
-    #[arg(long, value_name = "PID")]
-    watch_pid: Option<u32>,
-}
-
-impl Common {
-    /// Runs a load and prints its figures. `latency` says what was timed.
-    fn run(
-        &self,
-        latency: &str,
-        measure: impl AsyncFnOnce(Cluster) -> Result<tally::Result, CliError>,
-    ) -> Result<(), CliError> {
-        self.target.run(measure)?.print(self.target.json, latency)
-    }
-}
-
-/// Options for the produced records.
-#[derive(Debug, Args)]
-struct Shape {
-    /// Size of a record's value.
-    #[arg(long, value_name = "B", default_value_t = 1024)]
-    record_bytes: usize,
-    /// Records per batch.
-    #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..))]
-    batch_records: u32,
-    /// Maximum number of unacknowledged requests per connection [default: 5, or 100 with --rate].
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=100_000))]
-    in_flight: Option<u32>,
-    /// Wait for the acknowledgement of 0 (no broker), 1 (the leader) or all in-sync replicas.
-    #[arg(long, value_enum, allow_hyphen_values = true, default_value = "all")]
-    acks: AcksArg,
-    /// none, gzip, snappy, lz4 or zstd.
-    #[arg(long, value_name = "CODEC", default_value = "none", value_parser = parse_codec)]
-    compression: Codec,
-    /// Records per second, evenly spread. 0: as fast as possible.
-    #[arg(long, value_name = "R", default_value_t = 0.0)]
-    rate: f64,
-}
-
-/// The default of Kafka's producers (`max.in.flight.requests.per.connection`).
-const IN_FLIGHT_FAST: u32 = 5;
-/// With a rate, the broker must be the bottleneck, not this limit: a batch that waits here has latency, too,
-/// but is not sent.
-const IN_FLIGHT_AT_RATE: u32 = 100;
-
-impl Shape {
-    fn in_flight_max(&self) -> usize {
-        let default = if self.rate > 0.0 {
-            IN_FLIGHT_AT_RATE
-        } else {
-            IN_FLIGHT_FAST
-        };
-        self.in_flight.unwrap_or(default) as usize
     }
 }

@@ -1,29 +1,24 @@
 //! `ringlog bench produce`.
 
-use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
 use clap::Args;
 use cli::CliError;
-use client::{AskError, Cluster, Topic};
-use kafka_protocol::messages::ProduceRequest;
-use net::transport::Transport;
-use reactor::Instant;
-use reactor::join_all;
+use client::{Cluster, Topic};
+use serde_json::json;
 
-use super::load::Load;
-use super::pace::{Pace, Supply};
-use super::produce_lane::{LaneConfig, ProduceLane, Source};
-use super::produce_wire::{self, RequestTemplate};
-use super::progress::Progress;
-use super::tally::{Result as Figures, Tally};
-use super::usage::Watch;
-use super::{Common, Shape};
+use crate::flags::{self, Common, Shape};
+use crate::leaders::Leaders;
+use crate::payload::Payload;
+use crate::producer::{Batching, Config, Keys, Producer, Producers};
+use crate::progress::Shown;
+use crate::run::Run;
+use crate::schedule::Schedule;
 
 /// Number of records if no end of the run is given.
 const RECORDS_DEFAULT: u64 = 1_000_000;
-/// Time between the setup and the first intended send time.
+/// Time between the setup and the first due record.
 const START_DELAY: Duration = Duration::from_millis(20);
 
 #[derive(Debug, Args)]
@@ -38,126 +33,98 @@ pub struct Produce {
 }
 
 impl Produce {
-    pub fn run(self) -> Result<(), CliError> {
-        self.common.run("send to acknowledgement", async |cluster| {
-            self.measure(&cluster).await
-        })
+    pub fn run(mut self) -> Result<(), CliError> {
+        if self.common.seconds.is_none() {
+            self.common.records.get_or_insert(RECORDS_DEFAULT);
+        }
+        self.common
+            .target
+            .run(async |cluster| self.measure(&cluster).await)
     }
 
-    async fn measure(&self, cluster: &Cluster) -> Result<Figures, CliError> {
-        let topic = self.common.topic(cluster).await?;
-        let shape = &self.shape;
-        let load = Load::build(
+    async fn measure(&self, cluster: &Cluster) -> Result<(), CliError> {
+        let (common, shape) = (&self.common, &self.shape);
+        let burst_records = u64::from(shape.batch_records) * u64::from(self.request_batches);
+        shape.check_size(shape.batch_records.into())?;
+        let topic = common.topic(cluster).await?;
+        let payload = Payload::of_text(
             shape.batch_records,
             shape.record_bytes,
-            shape.compression,
-            reactor::wall_ms(),
-        )?;
-        let source = Source::Prebuilt(Rc::new(load));
+            shape.delivery.compression,
+        );
         let sending = Sending {
-            source,
+            payload: payload.prebuilt(shape.batch_records)?,
+            burst_records,
+            batch_records: shape.batch_records,
             request_batches: self.request_batches as usize,
-            coalesce_max: 1,
         };
-        let connected = connect(cluster, &self.common, shape, &topic, &sending).await?;
-        let start = reactor::now() + START_DELAY;
-        let measured_from = start + Duration::from_secs_f64(self.common.warmup.max(0.0));
-        let tally = Rc::new(RefCell::new(Tally::new(measured_from)));
-        let lanes = schedule(connected, &self.common, shape, &sending, start, &tally);
-        let watch = Watch::start(self.common.watch_pid, measured_from);
-        reactor::sleep_until(start).await;
-        let progress = Progress::start(tally.clone(), &self.common, Some(RECORDS_DEFAULT));
-        join_all(lanes.into_iter().map(ProduceLane::run)).await;
-        let usage = watch.finish();
-        drop(progress);
-        Ok(tally.borrow().result(usage))
+        let run = Run::new(cluster.timeout(), 0);
+        let leaders = Leaders::new(Leaders::finder(cluster), topic.clone());
+        let producers = sending
+            .connect(cluster, (common, shape), (&topic, &leaders), &run)
+            .await?;
+        let settings = flags::merged([
+            flags::settings("produce", cluster.bootstrap(), "send to acknowledgement"),
+            common.to_json(&topic),
+            shape.to_json(),
+            json!({"request_batches": self.request_batches}),
+        ]);
+        let progress = common.progress(Shown::Requests, common.records)?;
+        begin(&producers, (common, shape), START_DELAY);
+        run.supervise(&progress, common.watch_pid, producers.produce())
+            .await;
+        common.report(&run, progress, &run.figures_of(&run.tally), settings)
     }
 }
 
-/// How the batches of a run are sent.
+/// How the records of a run are sent.
 pub struct Sending {
-    pub source: Source,
-    /// Batches per request.
+    pub payload: Payload,
+    /// So many records are due at once.
+    pub burst_records: u64,
+    pub batch_records: u32,
     pub request_batches: usize,
-    /// Maximum number of due batches that are merged into one.
-    pub coalesce_max: usize,
 }
 
-/// Connects to all leaders of the topic, and prepares the requests of each connection.
-pub async fn connect(
-    cluster: &Cluster,
-    common: &Common,
-    shape: &Shape,
-    topic: &Topic,
-    sending: &Sending,
-) -> Result<Vec<(LaneConfig, Transport)>, CliError> {
-    let source = &sending.source;
-    let acks = shape.acks.into();
-    let mut connected = Vec::new();
-    for share in common.shares(topic) {
-        let client = cluster.broker(share.broker).await?;
-        let version = client
-            .version_of::<ProduceRequest>()
-            .map_err(AskError::from)?
-            .min(produce_wire::VERSIONS.1);
-        let request = |partitions: &[i32]| match (partitions, source) {
-            ([partition], _) => RequestTemplate::one(version, &topic.name, *partition, acks),
-            (_, Source::Prebuilt(load)) => {
-                let batch = |at| load.batch(at as u64);
-                RequestTemplate::whole(version, &topic.name, partitions, acks, batch)
-            }
-            (_, Source::Stamped(stamper, _)) => {
-                let batch = |_| stamper.batch(&[reactor::now()]).unwrap_or_default();
-                RequestTemplate::whole(version, &topic.name, partitions, acks, batch)
-            }
-        };
-        let endpoint = cluster.endpoint(share.broker).await?;
-        let partitions = share.partitions.chunks(sending.request_batches.max(1));
-        let transport = endpoint.connect().await.map_err(CliError::Connection)?;
-        let config = LaneConfig {
-            endpoint,
-            version,
-            requests: partitions.map(request).collect(),
-            source: source.clone(),
-            acks,
-            in_flight_max: shape.in_flight_max(),
-            coalesce_max: sending.coalesce_max,
-        };
-        connected.push((config, transport));
+impl Sending {
+    /// Each connection gets a producer of its own.
+    pub async fn connect(
+        self,
+        cluster: &Cluster,
+        (common, shape): (&Common, &Shape),
+        (topic, leaders): (&Topic, &Rc<Leaders>),
+        run: &Rc<Run>,
+    ) -> Result<Producers, CliError> {
+        let shares = common.shares(topic, true);
+        let config = Rc::new(Config {
+            schedule: Schedule::new(self.burst_records, common.records.unwrap_or(u64::MAX)),
+            payload: self.payload,
+            keys: Keys::None,
+            record_bytes: shape.record_bytes,
+            batching: Batching {
+                batch_records: self.batch_records,
+                linger: Duration::ZERO,
+                request_batches: self.request_batches,
+                request_records: u64::MAX,
+            },
+            acks: shape.delivery.acks.into(),
+            in_flight: shape.in_flight_max(),
+            producers: shares.len(),
+        });
+        let mut all = Vec::new();
+        for (number, partitions) in shares.iter().enumerate() {
+            let shared = (config.clone(), run.clone());
+            all.push(Producer::connect(shared, cluster, leaders.clone(), partitions, number, None).await?);
+        }
+        let run = run.clone();
+        Ok(Producers { config, run, all })
     }
-    Ok(connected)
 }
 
-/// Distributes the schedule over the connections. The schedule starts when all connections are open: with a
-/// busy broker, hundreds of connections take seconds, which do not belong to the run.
-pub fn schedule(
-    connected: Vec<(LaneConfig, Transport)>,
-    common: &Common,
-    shape: &Shape,
-    sending: &Sending,
-    start: Instant,
-    tally: &Rc<RefCell<Tally>>,
-) -> Vec<ProduceLane> {
-    let until = common
-        .seconds
-        .map(|seconds| start + Duration::from_secs_f64((common.warmup + seconds).max(0.0)));
-    let records = match (common.records, until) {
-        (Some(records), _) => records,
-        (None, Some(_)) => u64::MAX,
-        (None, None) => RECORDS_DEFAULT,
-    };
-    let request_records = u64::from(shape.batch_records) * sending.request_batches as u64;
-    let batches = records.div_ceil(request_records);
-    let supply = Supply::new(batches, until);
-    let lanes = connected.len();
-    let lane = |(lane, (config, transport))| {
-        let pace = if shape.rate > 0.0 {
-            let rate = shape.rate / request_records as f64;
-            Pace::at_rate(rate, start, (lane, lanes), batches, until)
-        } else {
-            Pace::Fast(supply.clone())
-        };
-        ProduceLane::new(config, transport, pace, tally.clone())
-    };
-    connected.into_iter().enumerate().map(lane).collect()
+pub fn begin(producers: &Producers, (common, shape): (&Common, &Shape), delay: Duration) {
+    let start = reactor::now() + delay;
+    producers.run.begin(start, common.warmup, common.seconds);
+    if shape.rate > 0.0 {
+        producers.set_rate(start, shape.rate);
+    }
 }

@@ -1,104 +1,139 @@
-//! Counts the events of a run, and computes the result.
+//! Counts the events of a run, in all and for each interval.
 
-use std::time::Duration;
-
-use cli::output::number;
-use cli::{CliError, output};
 use hdrhistogram::Histogram;
 use reactor::Instant;
-use serde_json::{Value, json};
 
-use super::usage::Usage;
+use crate::figures::{Figures, Point};
+use crate::usage::Usage;
 
-/// Latencies have three significant digits, up to ten minutes. Longer ones count as ten minutes.
-const LATENCY_MAX_NS: u64 = 600_000_000_000;
+/// Latencies have three significant digits, up to a day. Longer ones count as a day.
+const LATENCY_MAX_NS: u64 = 86_400_000_000_000;
 const SIGNIFICANT_DIGITS: u8 = 3;
 
-/// Counters of a run. Events before `measured_from` are warm-up and do not count.
+/// Events before `measured_from` are warm-up, and count only in their interval.
 #[derive(Debug)]
 pub struct Tally {
     measured_from: Instant,
     last: Instant,
-    records: u64,
-    bytes: u64,
+    measured: Counts,
+    interval: Counts,
+    warmup_records: u64,
     warmup_bytes: u64,
     errors: u64,
     unsent: u64,
     first_error: Option<String>,
+    series: Vec<Point>,
+}
+
+#[derive(Debug)]
+struct Counts {
+    records: u64,
+    bytes: u64,
     latencies_ns: Histogram<u64>,
 }
 
-/// Current values, for the progress line.
-#[derive(Debug, Clone, Copy)]
-pub struct Reading {
-    pub records: u64,
-    pub bytes: u64,
-    pub errors: u64,
-    pub p99: Duration,
-}
-
-impl Tally {
-    pub fn new(measured_from: Instant) -> Tally {
+impl Counts {
+    fn new() -> Counts {
         #[expect(clippy::expect_used, reason = "the bounds are constants a test builds with")]
         let latencies_ns =
             Histogram::new_with_bounds(1, LATENCY_MAX_NS, SIGNIFICANT_DIGITS).expect("constant bounds");
-        Tally {
-            measured_from,
-            last: measured_from,
+        Counts {
             records: 0,
             bytes: 0,
-            warmup_bytes: 0,
-            errors: 0,
-            unsent: 0,
-            first_error: None,
             latencies_ns,
         }
     }
 
-    pub fn is_measured(&self, intended: Instant) -> bool {
-        intended >= self.measured_from
+    fn us_at(&self, quantile: f64) -> f64 {
+        rounded(self.latencies_ns.value_at_quantile(quantile) as f64 / 1e3, 1)
+    }
+
+    /// Records and MB per second.
+    fn rates(&self, seconds: f64) -> (f64, f64) {
+        let per_second = |count: u64| {
+            if seconds > 0.0 {
+                count as f64 / seconds
+            } else {
+                0.0
+            }
+        };
+        (
+            rounded(per_second(self.records), 1),
+            rounded(per_second(self.bytes) / 1e6, 2),
+        )
+    }
+}
+
+impl Tally {
+    pub fn new(measured_from: Instant) -> Tally {
+        Tally {
+            measured_from,
+            last: measured_from,
+            measured: Counts::new(),
+            interval: Counts::new(),
+            warmup_records: 0,
+            warmup_bytes: 0,
+            errors: 0,
+            unsent: 0,
+            first_error: None,
+            series: Vec::new(),
+        }
+    }
+
+    pub fn measured_from(&self) -> Instant {
+        self.measured_from
+    }
+
+    pub fn is_measured(&self, time: Instant) -> bool {
+        time >= self.measured_from
     }
 
     /// Whether a measurement that ends at `end` is over. It needs one record: a process that was paused until its end would
     /// otherwise report a throughput of zero.
     pub fn is_over(&self, now: Instant, end: Instant) -> bool {
-        now >= end && self.records > 0
+        now >= end && self.measured.records > 0
     }
 
-    /// Counts completed records and their latency. Records that were intended during the warm-up, but
-    /// completed after it, count as throughput, not as latency: so a broker that is seconds behind the rate
-    /// still shows its throughput.
-    pub fn completed(&mut self, intended: Instant, now: Instant, records: u64, bytes: u64) {
+    /// With those of the warm-up.
+    pub fn all_records(&self) -> u64 {
+        self.warmup_records + self.measured.records
+    }
+
+    /// Counts a request: its records, and one latency.
+    pub fn completed(&mut self, due: Instant, now: Instant, records: u64, bytes: u64) {
         self.arrived(now, records, bytes);
-        if self.is_measured(intended) {
-            self.latency(intended, now);
-        }
+        self.waited(due, now, 1);
     }
 
-    /// Counts records without their latency, which the caller counts per record.
+    /// Records that were due during the warm-up and arrive after it count as throughput, but not as latency. So a broker that is
+    /// seconds behind the rate still shows its throughput.
     pub fn arrived(&mut self, now: Instant, records: u64, bytes: u64) {
+        self.interval.records += records;
+        self.interval.bytes += bytes;
         if self.is_measured(now) {
-            self.records += records;
-            self.bytes += bytes;
-            self.last = self.last.max(now);
+            self.measured.records += records;
+            self.measured.bytes += bytes;
+            self.last_until(now);
         } else {
+            self.warmup_records += records;
             self.warmup_bytes += bytes;
         }
     }
 
-    pub fn latency(&mut self, intended: Instant, now: Instant) {
-        let latency = now.saturating_since(intended).as_nanos();
-        self.latencies_ns
-            .saturating_record(u64::try_from(latency).unwrap_or(LATENCY_MAX_NS).max(1));
+    /// Counts the same latency `count` times.
+    pub fn waited(&mut self, due: Instant, now: Instant, count: u64) {
+        if count == 0 {
+            return; // it would still become the maximum
+        }
+        let latency = now.as_nanos().saturating_sub(due.as_nanos()).max(1);
+        self.interval.latencies_ns.saturating_record_n(latency, count);
+        if self.is_measured(due) {
+            self.measured.latencies_ns.saturating_record_n(latency, count);
+        }
     }
 
-    /// Counts records that were due but are not sent, because the broker is too far behind. Their latency
-    /// counts as the time until now, which is a lower bound.
-    pub fn given_up(&mut self, intended: Instant, now: Instant, records: u64) {
-        if self.is_measured(intended) {
-            self.unsent += records;
-            self.latency(intended, now);
-        }
+    pub fn unsent(&mut self, records: u64) {
+        self.unsent += records;
     }
 
     pub fn failed(&mut self, count: u64, why: impl FnOnce() -> String) {
@@ -108,132 +143,77 @@ impl Tally {
         }
     }
 
-    pub fn reading(&self) -> Reading {
-        Reading {
-            records: self.records,
-            bytes: self.bytes,
-            errors: self.errors,
-            p99: Duration::from_nanos(self.latencies_ns.value_at_quantile(0.99)),
-        }
+    pub fn has_no_errors(&self) -> bool {
+        self.errors == 0
     }
 
-    pub fn result(&self, usage: Option<Usage>) -> Result {
-        let seconds = self.last.saturating_since(self.measured_from).as_secs_f64();
-        let per_second = |count: f64| if seconds > 0.0 { count / seconds } else { 0.0 };
-        let us = |ns: u64| round1(ns as f64 / 1e3);
-        let quantile = |quantile: f64| us(self.latencies_ns.value_at_quantile(quantile));
-        Result {
-            records: self.records,
-            bytes: self.bytes,
+    pub fn last_until(&mut self, end: Instant) {
+        self.last = self.last.max(end);
+    }
+
+    /// The latencies since the last [`Tally::close_interval`], in nanoseconds.
+    pub fn interval_latencies(&self) -> &Histogram<u64> {
+        &self.interval.latencies_ns
+    }
+
+    /// Adds the interval to the series of a run that began at `start`.
+    pub fn close_interval(&mut self, start: Instant, from: Instant, to: Instant) -> Point {
+        let counts = &mut self.interval;
+        let (records_per_s, mb_per_s) = counts.rates(to.saturating_since(from).as_secs_f64());
+        let us_at = |quantile| (!counts.latencies_ns.is_empty()).then(|| counts.us_at(quantile));
+        let point = Point {
+            end_s: rounded(to.saturating_since(start).as_secs_f64(), 3),
+            is_warmup: from < self.measured_from,
+            records_per_s,
+            mb_per_s,
+            p50_us: us_at(0.5),
+            p99_us: us_at(0.99),
+            max_us: us_at(1.0),
+        };
+        (counts.records, counts.bytes) = (0, 0);
+        counts.latencies_ns.reset();
+        self.series.push(point);
+        point
+    }
+
+    pub fn result(&self, usage: Option<Usage>) -> Figures {
+        let (counts, seconds) = (
+            &self.measured,
+            self.last.saturating_since(self.measured_from).as_secs_f64(),
+        );
+        let (records_per_s, mb_per_s) = counts.rates(seconds);
+        Figures {
+            records: counts.records,
+            bytes: counts.bytes,
             warmup_bytes: self.warmup_bytes,
-            seconds: (seconds * 1e6).round() / 1e6,
-            mb_per_s: (per_second(self.bytes as f64) / 1e4).round() / 1e2,
-            records_per_s: round1(per_second(self.records as f64)),
-            p50_us: quantile(0.5),
-            p90_us: quantile(0.9),
-            p99_us: quantile(0.99),
-            p999_us: quantile(0.999),
-            max_us: us(self.latencies_ns.max()),
+            seconds: rounded(seconds, 6),
+            mb_per_s,
+            records_per_s,
+            p50_us: counts.us_at(0.5),
+            p90_us: counts.us_at(0.9),
+            p95_us: counts.us_at(0.95),
+            p99_us: counts.us_at(0.99),
+            p999_us: counts.us_at(0.999),
+            max_us: counts.us_at(1.0),
             errors: self.errors,
             unsent: self.unsent,
             first_error: self.first_error.clone(),
             usage,
+            series: self.series.clone(),
+            latencies_ns: counts.latencies_ns.clone(),
         }
     }
 }
 
-fn round1(value: f64) -> f64 {
-    (value * 10.0).round() / 10.0
-}
-
-/// The result of a run. 1 MB is 1,000,000 bytes of record batches, as they are on the wire.
-#[derive(Debug, Clone)]
-pub struct Result {
-    pub records: u64,
-    pub bytes: u64,
-    /// Bytes that were completed before the measurement. No other figure includes them.
-    pub warmup_bytes: u64,
-    pub seconds: f64,
-    pub mb_per_s: f64,
-    pub records_per_s: f64,
-    pub p50_us: f64,
-    pub p90_us: f64,
-    pub p99_us: f64,
-    pub p999_us: f64,
-    pub max_us: f64,
-    pub errors: u64,
-    /// Records that were due but not sent, because the broker was too far behind.
-    pub unsent: u64,
-    pub first_error: Option<String>,
-    pub usage: Option<Usage>,
-}
-
-impl Result {
-    pub fn to_json(&self) -> Value {
-        json!({
-            "records": self.records,
-            "bytes": self.bytes,
-            "warmup_bytes": self.warmup_bytes,
-            "seconds": self.seconds,
-            "mb_per_s": self.mb_per_s,
-            "records_per_s": self.records_per_s,
-            "p50_us": self.p50_us,
-            "p90_us": self.p90_us,
-            "p99_us": self.p99_us,
-            "p999_us": self.p999_us,
-            "max_us": self.max_us,
-            "errors": self.errors,
-            "unsent": self.unsent,
-            "usage": self.usage.as_ref().map(Usage::to_json),
-        })
-    }
-
-    /// Prints the result. A run with errors succeeds, unless no record succeeded.
-    pub fn print(&self, json: bool, latency: &str) -> std::result::Result<(), CliError> {
-        output::emit(json, || self.to_json(), || self.to_text(latency));
-        match (&self.first_error, self.records) {
-            (Some(error), 0) => Err(CliError::Usage(format!(
-                "no record succeeded; first error: {error}"
-            ))),
-            (Some(error), _) => {
-                output::note(&format!("ringlog: {} errors; the first: {error}", self.errors));
-                Ok(())
-            }
-            (None, _) => Ok(()),
-        }
-    }
-
-    /// The result as text. `latency` names the start and the end of the measured latency.
-    pub fn to_text(&self, latency: &str) -> String {
-        let unsent = match self.unsent {
-            0 => String::new(),
-            unsent => format!(", {} given up unsent", number::grouped(unsent)),
-        };
-        let usage = self
-            .usage
-            .as_ref()
-            .map_or(String::new(), |usage| format!("\n{}", usage.to_text()));
-        format!(
-            "{} records, {} in {:.2} s: {:.1} MB/s, {} records/s, {} errors{unsent}\n\
-             {latency}: p50 {}  p90 {}  p99 {}  p99.9 {}  max {}{usage}",
-            number::grouped(self.records),
-            number::bytes(self.bytes),
-            self.seconds,
-            self.mb_per_s,
-            number::grouped(self.records_per_s as u64),
-            number::grouped(self.errors),
-            number::micros(self.p50_us),
-            number::micros(self.p90_us),
-            number::micros(self.p99_us),
-            number::micros(self.p999_us),
-            number::micros(self.max_us),
-        )
-    }
+fn rounded(value: f64, digits: i32) -> f64 {
+    (value * 10f64.powi(digits)).round() / 10f64.powi(digits)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::Value;
+    use std::time::Duration;
 
     fn ms(ms: u64) -> Instant {
         Instant::default() + Duration::from_millis(ms)
@@ -297,7 +277,8 @@ mod tests {
         let mut tally = Tally::new(ms(1000));
         tally.completed(ms(0), ms(1500), 10, 10); // late work of the warm-up
         tally.completed(ms(1000), ms(2000), 10, 10);
-        tally.given_up(ms(1000), ms(6000), 10);
+        tally.waited(ms(1000), ms(6000), 10);
+        tally.unsent(10);
         let result = tally.result(None);
         assert_eq!(
             (result.records, result.unsent, result.records_per_s),
@@ -305,5 +286,24 @@ mod tests {
         );
         assert!(result.p99_us > 4.9e6);
         assert!(result.to_text("latency").contains("10 given up unsent"));
+    }
+
+    /// Otherwise a broker that dies after a second of ten would show the full rate.
+    #[test]
+    fn silence_until_the_end_lowers_the_throughput_and_shows_in_the_series() {
+        let mut tally = Tally::new(ms(0));
+        tally.completed(ms(900), ms(1000), 800, 8_000_000);
+        let first = tally.close_interval(ms(0), ms(0), ms(2000));
+        let second = tally.close_interval(ms(0), ms(2000), ms(10_000));
+        assert_eq!(
+            (first.records_per_s, first.mb_per_s, first.p99_us.is_some()),
+            (400.0, 4.0, true)
+        );
+        assert_eq!(
+            (second.end_s, second.records_per_s, second.p99_us),
+            (10.0, 0.0, None)
+        );
+        tally.last_until(ms(10_000));
+        assert_eq!(tally.result(None).records_per_s, 80.0);
     }
 }

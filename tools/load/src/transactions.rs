@@ -1,8 +1,7 @@
 //! `ringlog bench transactions`: small transactions, one after the other. Latency: of the commit, from its request to its
 //! answer.
 
-use std::cell::{Cell, RefCell};
-use std::rc::Rc;
+use std::cell::Cell;
 use std::time::Duration;
 
 use clap::Args;
@@ -15,12 +14,12 @@ use net::produce::{ProducePartition, ProduceRequest, ProduceTopic};
 use reactor::join_all;
 use types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
-use super::Common;
-use super::tally::{Result as Figures, Tally};
-use super::usage::Watch;
+use super::flags::{self, Common};
+use super::progress::Shown;
+use super::run::Run;
 
 const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
-const DEFAULT_SECONDS: f64 = 10.0;
+const DEFAULT_LENGTH: Duration = Duration::from_secs(10);
 
 /// Each connection is a producer of its own. It needs a cluster with the second version of the protocol (KIP-890).
 #[derive(Debug, Args)]
@@ -42,35 +41,48 @@ struct Producer {
 impl Transactions {
     pub fn run(self) -> Result<(), CliError> {
         self.common
-            .run("commit", async |cluster| self.measure(&cluster).await)
+            .target
+            .run(async |cluster| self.measure(&cluster).await)
     }
 
-    async fn measure(&self, cluster: &Cluster) -> Result<Figures, CliError> {
+    async fn measure(&self, cluster: &Cluster) -> Result<(), CliError> {
         let topic = self.common.topic(cluster).await?;
         let mut producers = Vec::new();
         for number in 0..self.common.connections {
             producers.push(self.producer(cluster, &topic, number).await?);
         }
-        let measured_from = reactor::now() + Duration::from_secs_f64(self.common.warmup.max(0.0));
-        let end = measured_from + Duration::from_secs_f64(self.common.seconds.unwrap_or(DEFAULT_SECONDS));
-        let left = Cell::new(self.common.records.unwrap_or(u64::MAX));
-        let tally = Rc::new(RefCell::new(Tally::new(measured_from)));
-        let watch = Watch::start(self.common.watch_pid, measured_from);
+        let (common, run) = (&self.common, Run::new(cluster.timeout(), 0));
+        let settings = flags::settings("transactions", cluster.bootstrap(), "commit");
+        let settings = flags::merged([settings, common.to_json(&topic)]);
+        let progress = common.progress(Shown::Requests, common.records)?;
+        run.begin(
+            reactor::now(),
+            common.warmup,
+            common.seconds.or(Some(DEFAULT_LENGTH)),
+        );
+        let left = Cell::new(common.records.unwrap_or(u64::MAX));
         let loops = producers.into_iter().map(async |mut producer| {
-            while reactor::now() < end && left.get() > 0 {
+            while !run.is_over() && left.get() > 0 {
                 left.set(left.get() - 1);
-                match producer.transaction(&topic).await {
-                    Ok((committing, committed)) => {
-                        tally.borrow_mut().completed(committing, committed, 1, 0);
+                match reactor::timeout(run.timeout, producer.transaction(&topic)).await {
+                    Ok(Ok((committing, committed))) => {
+                        run.tally.borrow_mut().completed(committing, committed, 1, 0)
                     }
-                    Err(error) => return tally.borrow_mut().failed(1, || error.to_string()),
+                    failed => {
+                        let error = failed.ok().and_then(Result::err);
+                        let why = error.map_or("a transaction has timed out".to_owned(), |error| {
+                            error.to_string()
+                        });
+                        run.tally.borrow_mut().failed(1, || why.clone());
+                        run.lasted_until(reactor::now());
+                        run.fail(why);
+                    }
                 }
             }
         });
-        join_all(loops).await;
-        let usage = watch.finish();
-        let figures = tally.borrow().result(usage);
-        Ok(figures)
+        run.supervise_requests(&progress, common.watch_pid, join_all(loops))
+            .await;
+        common.report(&run, progress, &run.figures_of(&run.tally), settings)
     }
 
     async fn producer(&self, cluster: &Cluster, topic: &Topic, number: u32) -> Result<Producer, CliError> {

@@ -1,4 +1,4 @@
-//! Fetch requests and answers as bytes, topics by name, without a fetch session.
+//! Fetch requests and answers as bytes, with topics by name.
 
 use bytes::{BufMut, BytesMut};
 use client::{FetchConfig, Position};
@@ -11,10 +11,22 @@ const FLEXIBLE_SINCE: i16 = 12;
 /// Versions with topics by name; 13 has ids.
 pub const VERSIONS: (i16, i16) = (4, 12);
 
+/// A fetch session (KIP-227), in which a request names only the partitions that have moved.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Session {
+    pub id: i32,
+    pub epoch: i32,
+}
+
+impl Session {
+    pub const NONE: Session = Session { id: 0, epoch: -1 };
+    pub const NEW: Session = Session { id: 0, epoch: 0 };
+}
+
 /// A whole frame that asks for the partitions at their positions.
 pub fn request(
     version: i16,
-    correlation_id: i32,
+    session: Session,
     topic: &str,
     positions: &[Position],
     config: FetchConfig,
@@ -25,7 +37,7 @@ pub fn request(
     let header = RequestHeader {
         api_key: FETCH,
         api_version: version,
-        correlation_id,
+        correlation_id: 0, // one fetch at a time
         client_id: "ringlog-bench".into(),
     };
     header.write(encoding, &mut frame);
@@ -36,27 +48,29 @@ pub fn request(
     out.i32(config.max_bytes);
     out.i8(0); // read uncommitted
     if version >= 7 {
-        out.i32(0); // session id
-        out.i32(-1); // session epoch: none
+        out.i32(session.id);
+        out.i32(session.epoch);
     }
-    out.length(Some(1));
-    out.string(topic);
-    out.array_of(positions, |out, position| {
-        out.i32(position.partition);
-        if version >= 9 {
-            out.i32(-1); // leader epoch: not checked
-        }
-        out.i64(position.offset);
-        if version >= 12 {
-            out.i32(-1); // last fetched epoch
-        }
-        if version >= 5 {
-            out.i64(-1); // log start: of followers only
-        }
-        out.i32(config.partition_max_bytes);
+    out.length(Some(positions.len().min(1)));
+    if !positions.is_empty() {
+        out.string(topic);
+        out.array_of(positions, |out, position| {
+            out.i32(position.partition);
+            if version >= 9 {
+                out.i32(-1); // leader epoch: not checked
+            }
+            out.i64(position.offset);
+            if version >= 12 {
+                out.i32(-1); // last fetched epoch
+            }
+            if version >= 5 {
+                out.i64(-1); // log start: of followers only
+            }
+            out.i32(config.partition_max_bytes);
+            out.end_struct();
+        });
         out.end_struct();
-    });
-    out.end_struct();
+    }
     if version >= 7 {
         out.length(Some(0)); // forgotten topics
     }
@@ -80,12 +94,12 @@ pub struct PartitionAnswer<'a> {
     pub records: &'a [u8],
 }
 
-/// Reads an answer and shows each partition; returns the error of the whole.
+/// Reads an answer and shows each partition; returns the error of the whole, and the id of the session.
 pub fn read_answer<'a>(
     version: i16,
     frame: &'a [u8],
     mut visit: impl FnMut(PartitionAnswer<'a>),
-) -> Result<ErrorCode, WireError> {
+) -> Result<(ErrorCode, i32), WireError> {
     let mut reader = Reader::new(frame, Encoding::Classic);
     reader.i32()?; // correlation id: one fetch at a time
     let mut reader = Reader::new(
@@ -94,10 +108,10 @@ pub fn read_answer<'a>(
     );
     reader.end_struct()?;
     reader.i32()?; // throttle time
-    let mut error = ErrorCode::None;
+    let (mut error, mut session) = (ErrorCode::None, 0);
     if version >= 7 {
         error = ErrorCode::from_code(reader.i16()?);
-        reader.i32()?; // session id
+        session = reader.i32()?;
     }
     for _ in 0..reader.array_count(2)? {
         reader.str()?;
@@ -127,7 +141,7 @@ pub fn read_answer<'a>(
         }
         reader.end_struct()?;
     }
-    Ok(error)
+    Ok((error, session))
 }
 
 #[cfg(test)]
@@ -151,14 +165,20 @@ mod tests {
             },
         ];
         for version in VERSIONS.0..=VERSIONS.1 {
-            let mut frame = request(version, 9, "orders", &positions, FetchConfig::default());
+            let mut frame = request(
+                version,
+                Session::NONE,
+                "orders",
+                &positions,
+                FetchConfig::default(),
+            );
             let length = i32::from_be_bytes(*frame.first_chunk().unwrap());
             assert_eq!(length as usize, frame.len() - 4);
             let mut frame = frame.split_off(4);
             let header = RequestHeader::split_from(&mut frame).unwrap();
             assert_eq!(
                 (header.api_key, header.api_version, header.correlation_id),
-                (1, version, 9)
+                (1, version, 0)
             );
             let mut body = frame.freeze();
             let request = FetchRequest::decode(&mut body, version).unwrap();
@@ -193,7 +213,7 @@ mod tests {
             ]);
             let frame = net::message::encode_response(version, 9, &answer).unwrap();
             let mut found = Vec::new();
-            let error = read_answer(version, &frame[4..], |partition| found.push(partition)).unwrap();
+            let (error, _) = read_answer(version, &frame[4..], |partition| found.push(partition)).unwrap();
             assert_eq!(error, ErrorCode::None);
             let expected = [
                 PartitionAnswer {
