@@ -2,7 +2,7 @@
 
 use crate::shell::{self, Done};
 use crate::stages::Stages;
-use crate::{arrows, documents, installation, python, unread_settings};
+use crate::{arrows, documents, install, installation, python, unread_settings};
 
 /// With this profile, the checks reuse the build scripts and C libraries that `cargo test` has built.
 const PROFILE: &str = "--profile=test";
@@ -14,12 +14,27 @@ pub fn run() -> Done {
     });
     stages.run("dependency arrows", arrows::check);
     stages.run("installation", installation::check);
+    stages.run("licences, bans and sources of dependencies", deny);
     stages.run("clippy", clippy);
     stages.run("rustdoc", rustdoc);
     stages.run("unread settings", unread_settings::check);
     stages.run("Python", python::check);
     stages.run("documents", documents::check);
     stages.finish()
+}
+
+/// The checks of deny.toml that need no database of advisories.
+fn deny() -> Done {
+    install::require(&["cargo-deny"])?;
+    let mut deny = shell::program(shell::cache().join("cargo-deny/bin/cargo-deny"));
+    shell::run(deny.args([
+        "--locked",
+        "--log-level=error",
+        "check",
+        "licenses",
+        "bans",
+        "sources",
+    ]))
 }
 
 fn clippy() -> Done {

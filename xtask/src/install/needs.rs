@@ -84,6 +84,7 @@ const NEEDS: &[Need] = &[
     cached("rust-arm64", &[MICROMAMBA], servers::rust_for_arm64),
     cached("seaweedfs", &[MICROMAMBA_OR_GO], servers::seaweedfs),
     cached("dataset", &[APT], || dataset::run().map(drop)),
+    cached("cargo-deny", &[], servers::cargo_deny),
     cached("cargo-fuzz", &[program("c++", "g++")], cargo_fuzz),
 ];
 

@@ -71,6 +71,22 @@ pub fn seaweedfs() -> Done {
     shell::run(go.args(["-c", build, "sh", SEAWEEDFS_MODULE]).arg(program))
 }
 
+/// Without micromamba, cargo builds it, which takes minutes.
+pub fn cargo_deny() -> Done {
+    let home = shell::cache().join("cargo-deny");
+    once("cargo-deny", &[], &home.join("bin/cargo-deny"), || {
+        if shell::have("micromamba") {
+            return conda_forge("cargo-deny", &["cargo-deny"]);
+        }
+        let mut install = shell::cargo();
+        shell::run(
+            install
+                .args(["install", "cargo-deny", "--locked", "--quiet", "--root"])
+                .arg(&home),
+        )
+    })
+}
+
 pub fn minio() -> Done {
     once("minio", &[], &shell::cache().join("minio/bin/minio"), || {
         conda_forge("minio", &[MINIO_PACKAGE])
