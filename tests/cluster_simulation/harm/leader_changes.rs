@@ -32,7 +32,7 @@ const REJOIN_MAX: Duration = Duration::from_secs(120);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Change {
     PreferredElection,
-    /// The same three times, without a pause.
+    /// Three preferred elections follow each other without a pause.
     ElectionsInARow,
     Demotion,
     /// The balancer's kind of move: a new replica replaces the leader.
@@ -42,7 +42,7 @@ enum Change {
     Shutdown,
     /// A follower loses its link to the leader, and the controller hands the partition over.
     BrokenLink,
-    /// The same, and an operator asks for that follower as the leader before the hand-over.
+    /// A follower loses its link to the leader, and an operator asks for its election before the hand-over.
     ElectionAcrossBrokenLink,
     /// The leader loses its link to the controller, which is also the next replica.
     CutFromController,

@@ -42,7 +42,7 @@ pub enum LinkError {
 /// A connection on which the load writes and reads frames itself.
 pub struct Connection {
     pub transport: Transport,
-    /// Of the one API that it uses.
+    /// The version of the one API that the connection uses.
     pub version: i16,
 }
 
@@ -62,7 +62,7 @@ impl Connection {
     }
 }
 
-/// What the producers and consumers of a topic know about it.
+/// The cached metadata of a topic, which its producers and consumers share.
 pub struct Leaders {
     pub cluster: Rc<Cluster>,
     pub name: String,

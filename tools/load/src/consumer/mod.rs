@@ -50,7 +50,7 @@ pub struct Brought {
     pub bytes: u64,
 }
 
-/// What a consumer does with its records.
+/// The callbacks of a consumer for its fetches and their batches.
 pub trait Reader {
     /// Whether a connection fetches again. This may move its places.
     fn wants_more(&self, _places: &[Rc<Place>]) -> bool {

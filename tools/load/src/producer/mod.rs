@@ -47,7 +47,7 @@ pub enum Keys {
     Random(Vec<usize>),
 }
 
-/// What all producers of a run share.
+/// The configuration that all producers of a run share.
 pub struct Config {
     pub schedule: Schedule,
     pub payload: Payload,
@@ -66,7 +66,7 @@ pub struct Producer {
     config: Rc<Config>,
     run: Rc<Run>,
     leaders: Rc<Leaders>,
-    /// Of an idempotent producer.
+    /// The producer id and epoch, if the producer is idempotent.
     numbering: Option<Numbering>,
     queues: RefCell<Queues>,
     /// The next burst of this producer, if there is a rate.

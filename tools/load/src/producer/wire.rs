@@ -25,7 +25,7 @@ const COPIED_BYTES_MAX: usize = 2048;
 /// Writes the requests of one connection.
 pub struct Frames {
     encoding: Encoding,
-    /// What all requests have before the number of their partitions.
+    /// The common prefix of all requests, up to the number of partitions.
     head: BytesMut,
     written: BytesMut,
     chunks: Vec<SendChunk>,
