@@ -1,4 +1,3 @@
-
 use super::*;
 use crate::log::epoch_cache::EpochCache;
 
