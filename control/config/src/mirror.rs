@@ -148,7 +148,11 @@ pub enum MirrorStop {
     /// The source has deleted records before they were copied.
     Gap { end: Offset, source_start: Offset },
     /// The source may have removed tombstones or transaction markers before they were copied.
-    Stale { end: Offset },
+    Stale {
+        end: Offset,
+        /// The source's high watermark, which no replica's old copy exceeds. Stops of 0.5.0 lack it.
+        source_end: Option<Offset>,
+    },
 }
 
 /// The leader epoch that a mirror gets when its source has `source_epoch`. A source without epochs has -1.

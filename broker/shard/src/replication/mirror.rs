@@ -109,7 +109,7 @@ pub async fn truncate_diverged(
     }
     tracing::warn!(topic = %partition.topic, partition = partition.id.partition.0, diverged_at = %to,
         "copying a mirror anew: compaction may have removed values that its source still has");
-    copy_anew(shard, partition, epoch, Removed::Saved).await
+    copy_anew(shard, partition, epoch, to, Removed::Saved).await
 }
 
 /// Compaction reads only closed segments. Its own progress does not decide, because a crash can forget it.
@@ -120,10 +120,13 @@ pub(super) fn may_be_compacted_beyond(partition: &Partition, offset: Offset) -> 
 }
 
 /// Empties the log. The new copy has the same epochs, so a purge tells the followers that are away to discard their logs, too.
+///
+/// Those logs may reach `old_end`. The end of this log says too little: another may be longer, and a crash may have emptied this one.
 pub async fn copy_anew(
     shard: &Rc<Shard>,
     partition: &Rc<Partition>,
     epoch: LeaderEpoch,
+    old_end: Offset,
     removed: Removed,
 ) -> Result<(), RepairError> {
     let earlier = partition
@@ -131,7 +134,7 @@ pub async fn copy_anew(
         .last_purge()
         .map_or(Offset::ZERO, |purge| purge.below);
     let purge = Purge {
-        below: partition.log.end_offset().max(earlier).next(),
+        below: partition.log.end_offset().max(earlier).max(old_end).next(),
         id: reactor::random_u64(),
     };
     truncate_leader(

@@ -114,5 +114,8 @@ pub enum Truncation {
     To(Offset),
     StartOverAt(Offset),
     /// All replicas discard their logs, and the whole partition is copied again.
-    CopyAnew,
+    CopyAnew {
+        /// No replica's log ends beyond this offset. A former leader that is away may have copied more than the present one.
+        old_end: Offset,
+    },
 }

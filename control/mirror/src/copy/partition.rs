@@ -258,7 +258,9 @@ impl PartitionCopy {
                 Some(Truncation::StartOverAt(source_start))
             }
             MirrorStop::Diverged { common_end, .. } if is_permitted => common_end.map(Truncation::To),
-            MirrorStop::Stale { .. } if is_permitted => Some(Truncation::CopyAnew),
+            MirrorStop::Stale { end, source_end } if is_permitted => Some(Truncation::CopyAnew {
+                old_end: source_end.unwrap_or(end).max(end),
+            }),
             MirrorStop::Gap { .. } | MirrorStop::Diverged { .. } | MirrorStop::Stale { .. } => None,
         }
     }

@@ -52,7 +52,7 @@ pub fn stop_problem(stop: MirrorStop) -> Problem {
              It saves those on the leader's disk in a file, but not those that are only in object storage. \
              `ringlog mirror failover --topic` keeps them.",
         ),
-        MirrorStop::Stale { end } => Problem::new(
+        MirrorStop::Stale { end, .. } => Problem::new(
             ProblemKind::Stale,
             format!(
                 "The mirror was behind for longer than delete.retention.ms. The source may have removed tombstones or transaction markers \

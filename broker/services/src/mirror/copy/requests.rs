@@ -164,7 +164,7 @@ async fn try_truncate(entry: &Entry, truncation: Truncation, removed: Removed) -
         Truncation::StartOverAt(start) => {
             truncate_leader(shard, &partition, epoch, Change::StartOverAt(start), removed).await
         }
-        Truncation::CopyAnew => copy_anew(shard, &partition, epoch, removed).await,
+        Truncation::CopyAnew { old_end } => copy_anew(shard, &partition, epoch, old_end, removed).await,
     };
     match truncated {
         Ok(()) => Ok(true),

@@ -114,7 +114,8 @@ impl PartitionCopy {
                 let may_be_stale =
                     |retention| run.has_holes && self.freshness.may_be_stale(now, retention, before);
                 if delete_retention.is_some_and(may_be_stale) {
-                    self.halt(MirrorStop::Stale { end });
+                    let source_end = Some(high_watermark);
+                    self.halt(MirrorStop::Stale { end, source_end });
                 } else {
                     self.actions.push_back(Action::Append(run.bytes.clone()));
                     self.appending = Some(run);

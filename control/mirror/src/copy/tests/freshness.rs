@@ -7,7 +7,7 @@ use types::Offset;
 
 use super::copied;
 use super::world::World;
-use crate::copy::problems;
+use crate::copy::{Truncation, problems};
 
 const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);
@@ -71,10 +71,34 @@ fn continue_over_a_hole(world: &mut World) -> Option<MirrorStop> {
     world.copy.stop()
 }
 
+fn stale(end: i64, source_end: i64) -> Option<MirrorStop> {
+    Some(MirrorStop::Stale {
+        end: Offset(end),
+        source_end: Some(Offset(source_end)),
+    })
+}
+
+/// Breaks in production: a former leader that had copied more, and was away during the truncation, keeps its deleted keys.
+#[test]
+fn a_new_copy_replaces_logs_up_to_the_end_of_the_source_also_under_the_next_leader() {
+    let mut world = compacted(MINUTE);
+    world.pause(2 * MINUTE);
+    let stop = continue_over_a_hole(&mut world).unwrap();
+    let of_0_5_0 = serde_json::from_str(r#"{"stale":{"end":30}}"#).unwrap();
+    for (stop, old_end) in [(stop, Offset(60)), (of_0_5_0, Offset(30))] {
+        world.elect();
+        world.copy.handle_recorded_stop(stop);
+        assert_eq!(
+            world.copy.truncation(true),
+            Some(Truncation::CopyAnew { old_end })
+        );
+    }
+}
+
 /// Breaks in production: a mirror keeps keys that were deleted while it was away.
 #[test]
 fn a_hole_after_a_long_absence_is_stale() {
-    let stale = Some(MirrorStop::Stale { end: Offset(30) });
+    let stale = stale(30, 60);
     let mut paused = compacted(MINUTE);
     paused.pause(2 * MINUTE);
     assert_eq!(continue_over_a_hole(&mut paused), stale);
@@ -95,11 +119,7 @@ fn a_hole_after_a_long_absence_is_stale() {
 /// Breaks in production: an election here stops a topic that has been idle for a day, and has got records a moment ago.
 #[test]
 fn the_idle_time_before_an_election_does_not_count() {
-    for (removed, stop) in [
-        (2, None),
-        (4, None),
-        (1, Some(MirrorStop::Stale { end: Offset(10) })),
-    ] {
+    for (removed, stop) in [(2, None), (4, None), (1, stale(10, 60))] {
         let mut world = compacted(MINUTE);
         world.now += 60 * MINUTE;
         world.elect();

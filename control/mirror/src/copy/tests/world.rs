@@ -150,7 +150,7 @@ impl Log {
         let (kept_end, empty_at) = match truncation {
             Truncation::To(end) => (end, end),
             Truncation::StartOverAt(start) => (Offset::ZERO, start),
-            Truncation::CopyAnew => (Offset::ZERO, Offset::ZERO),
+            Truncation::CopyAnew { .. } => (Offset::ZERO, Offset::ZERO),
         };
         self.batches.retain(|batch| view(batch).next_offset() <= kept_end);
         match self.batches.last() {

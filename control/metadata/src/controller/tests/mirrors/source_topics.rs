@@ -150,7 +150,10 @@ fn a_stop_lasts_until_its_truncation() {
         (cluster.recorded_stop("t", 0), cluster.recorded_stop("t", 1)),
         (Some((GAP, true)), None)
     );
-    let stale = MirrorStop::Stale { end: Offset(5) };
+    let stale = MirrorStop::Stale {
+        end: Offset(5),
+        source_end: Some(Offset(9)),
+    };
     cluster
         .mirror(MirrorChange::Stop(vec![(led, stale)]))
         .expect("stopped");
