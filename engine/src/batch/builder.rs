@@ -45,7 +45,8 @@ pub struct BatchBuilder {
     fixed_max_timestamp: Option<Timestamp>,
     producer: (ProducerId, ProducerEpoch, Sequence),
     record_count: i32,
-    records: BytesMut,
+    /// Room for the header, and then the records. So a batch without compression is built in place.
+    batch: BytesMut,
     fault: Option<BuildError>,
 }
 
@@ -64,9 +65,15 @@ impl BatchBuilder {
             fixed_max_timestamp: None,
             producer: (ProducerId::NONE, ProducerEpoch::NONE, Sequence::NONE),
             record_count: 0,
-            records: BytesMut::new(),
+            batch: BytesMut::zeroed(HEADER_BYTES),
             fault: None,
         }
+    }
+
+    /// Allocates for so many bytes of records at once.
+    pub fn capacity(mut self, records_bytes: usize) -> Self {
+        self.batch.reserve(records_bytes);
+        self
     }
 
     pub fn compression(mut self, compression: impl Into<Compression>) -> Self {
@@ -189,15 +196,15 @@ impl BatchBuilder {
         if total > i32::MAX as usize {
             return Err(BuildError::TooLarge { bytes: total });
         }
-        self.records.reserve(body_bytes + 5);
-        put_varint(&mut self.records, body_bytes as i64);
-        self.records.put_u8(0);
-        put_varint(&mut self.records, timestamp_delta);
-        put_varint(&mut self.records, offset_delta);
-        put_bytes(&mut self.records, record.key);
-        put_bytes(&mut self.records, record.value);
-        put_varint(&mut self.records, record.headers.count.into());
-        self.records.put_slice(record.headers.bytes);
+        self.batch.reserve(body_bytes + 5);
+        put_varint(&mut self.batch, body_bytes as i64);
+        self.batch.put_u8(0);
+        put_varint(&mut self.batch, timestamp_delta);
+        put_varint(&mut self.batch, offset_delta);
+        put_bytes(&mut self.batch, record.key);
+        put_bytes(&mut self.batch, record.value);
+        put_varint(&mut self.batch, record.headers.count.into());
+        self.batch.put_slice(record.headers.bytes);
         self.record_count += 1;
         self.next_offset = record.offset.next();
         self.max_timestamp = self.max_timestamp.max(record.timestamp);
@@ -219,7 +226,7 @@ impl BatchBuilder {
 
     /// Size of the batch so far, before compression.
     pub fn size_bytes(&self) -> usize {
-        HEADER_BYTES + self.records.len()
+        self.batch.len()
     }
 
     /// Returns the complete batch with its CRC.
@@ -261,13 +268,16 @@ impl BatchBuilder {
         header.producer_epoch = I16::new(self.producer.1.0);
         header.base_sequence = I32::new(self.producer.2.0);
         header.record_count = I32::new(self.record_count);
-        assemble(header, compression, &self.records)
+        match compression.codec {
+            Codec::None => complete(header, Codec::None, self.batch),
+            _ => assemble(header, compression, &self.batch[HEADER_BYTES..]),
+        }
     }
 }
 
 /// Joins `header` and `records` to a complete batch. Compresses the records, and sets length, codec bits and CRC.
 pub(super) fn assemble(
-    mut header: BatchHeader,
+    header: BatchHeader,
     compression: Compression,
     records: &[u8],
 ) -> Result<BytesMut, BuildError> {
@@ -279,15 +289,21 @@ pub(super) fn assemble(
             &compressed
         }
     };
-    let size = HEADER_BYTES + stored.len();
+    let mut batch = BytesMut::with_capacity(HEADER_BYTES + stored.len());
+    batch.put_bytes(0, HEADER_BYTES);
+    batch.put_slice(stored);
+    complete(header, compression.codec, batch)
+}
+
+/// Writes `header` into the room before the stored records.
+fn complete(mut header: BatchHeader, codec: Codec, mut batch: BytesMut) -> Result<BytesMut, BuildError> {
+    let size = batch.len();
     let length =
         i32::try_from(size - LENGTH_OVERHEAD_BYTES).map_err(|_| BuildError::TooLarge { bytes: size })?;
     header.length = I32::new(length);
-    header.attributes = I16::new(header.attributes().with_codec(compression.codec).0);
+    header.attributes = I16::new(header.attributes().with_codec(codec).0);
     header.crc = U32::new(0);
-    let mut batch = BytesMut::with_capacity(size);
-    batch.put_slice(header.as_bytes());
-    batch.put_slice(stored);
+    batch[..HEADER_BYTES].copy_from_slice(header.as_bytes());
     seal(&mut batch);
     Ok(batch)
 }

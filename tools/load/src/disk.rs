@@ -103,7 +103,7 @@ impl Disk {
     async fn measure(&self) -> io::Result<Report> {
         let file = unnamed_file(&self.dir)?;
         let mut text = vec![0; WRITES.bytes];
-        Text(1).fill(&mut text);
+        Text::new().fill(&mut text);
         // A first write to a block also changes the file system's metadata. Only later writes show the disk.
         let whole = aligned(&text);
         for offset in (0..FILE_BYTES).step_by(WRITES.bytes) {

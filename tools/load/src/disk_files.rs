@@ -60,7 +60,7 @@ pub struct Report {
 impl Files {
     pub async fn measure(&self, dir: &Path, each: Duration) -> io::Result<Report> {
         let mut content = vec![0; self.write_bytes.max(FILL_BYTES)];
-        Text(1).fill(&mut content);
+        Text::new().fill(&mut content);
         let piece = &content[..self.write_bytes];
         let files = (0..self.files).map(|_| growing_file(dir, self.file_bytes()));
         let files = files.collect::<io::Result<Vec<_>>>()?;

@@ -12,7 +12,7 @@ use std::cell::{Cell, RefCell};
 use bytes::Bytes;
 use client::Numbering;
 use engine::batch::{BatchBuilder, BuildError, CRC_START, Codec, HEADER_BYTES, crc};
-use reactor::Instant;
+use reactor::{Chance, Instant};
 use types::{Offset, Timestamp};
 
 use crate::producer::Due;
@@ -22,6 +22,8 @@ pub const STAMP_BYTES: usize = 16;
 const VARIANTS: usize = 16;
 /// Fewer variants are made if they would need more memory.
 const VARIANTS_BYTES: usize = 64 << 20;
+/// The lengths, deltas and attributes of a record without headers.
+const RECORD_OVERHEAD_BYTES_MAX: usize = 24;
 const CRC_AT: usize = 17;
 /// The base timestamp and the maximum timestamp.
 const TIMESTAMPS_AT: [usize; 2] = [27, 35];
@@ -65,7 +67,7 @@ impl Payload {
     pub fn of_text(batch_records: u32, record_bytes: usize, codec: Codec) -> Payload {
         let batch_records = batch_records as usize;
         let variants = (VARIANTS_BYTES / (batch_records * record_bytes).max(1)).clamp(1, VARIANTS);
-        let mut text = Text(0x9e37_79b9_7f4a_7c15);
+        let mut text = Text::new();
         let values = (0..variants * batch_records).map(|_| {
             let mut value = vec![0; record_bytes];
             text.fill(&mut value);
@@ -118,11 +120,15 @@ impl Payload {
     }
 
     fn build(&self, due: &[Due], numbering: Option<Numbering>, now_ms: i64) -> Result<Bytes, BuildError> {
-        let mut batch = BatchBuilder::new(Offset(0)).compression(self.codec);
+        let mut values = self.values.borrow_mut();
+        let length = |all: &[Vec<u8>]| all.first().map_or(0, Vec::len);
+        let records: usize = due.iter().map(|due| due.records as usize).sum();
+        let mut batch = BatchBuilder::new(Offset(0))
+            .capacity(records * (length(&self.keys) + length(&values) + RECORD_OVERHEAD_BYTES_MAX))
+            .compression(self.codec);
         if let Some(numbering) = numbering {
             batch = batch.producer(numbering.id, numbering.epoch, numbering.sequence);
         }
-        let mut values = self.values.borrow_mut();
         let count = values.len().max(1);
         for due in due {
             let key = due.key.and_then(|key| self.keys.get(usize::from(key)));
@@ -192,7 +198,7 @@ impl Prebuilt {
 
 /// Fills values with text: words of a small vocabulary and numbers, the same in every run. It compresses to a
 /// half or a third, like logs and events.
-pub struct Text(pub u64);
+pub struct Text(Chance);
 
 const WORDS: [&str; 16] = [
     "order",
@@ -214,10 +220,14 @@ const WORDS: [&str; 16] = [
 ];
 
 impl Text {
+    pub fn new() -> Text {
+        Text(Chance::new(1))
+    }
+
     pub fn fill(&mut self, out: &mut [u8]) {
         let mut at = 0;
         while at < out.len() {
-            let random = self.next();
+            let random = self.0.next_u64();
             let word = WORDS
                 .get(random as usize % WORDS.len())
                 .copied()
@@ -228,14 +238,6 @@ impl Text {
             }
             at += piece.len();
         }
-    }
-
-    /// xorshift64*: fast, and the same on every machine.
-    fn next(&mut self) -> u64 {
-        self.0 ^= self.0 >> 12;
-        self.0 ^= self.0 << 25;
-        self.0 ^= self.0 >> 27;
-        self.0.wrapping_mul(0x2545_f491_4f6c_dd1d)
     }
 }
 
