@@ -101,8 +101,13 @@ impl Cluster {
     }
 
     /// The same cluster and user with connections of its own, for requests that would hold up the others. It connects when it
-    /// is first asked. A larger answer than `answer_bytes_max` ends its connection, before it takes any memory.
-    pub fn beside(&self, timeout: Duration, answer_bytes_max: usize) -> Cluster {
+    /// is first asked.
+    pub fn beside(&self, timeout: Duration) -> Cluster {
+        self.beside_with_limit(timeout, ClientOptions::default().answer_bytes_max)
+    }
+
+    /// [`Cluster::beside`], where a larger answer than `answer_bytes_max` ends its connection, before it takes any memory.
+    pub fn beside_with_limit(&self, timeout: Duration, answer_bytes_max: usize) -> Cluster {
         Cluster {
             config: ClientConfig {
                 timeout,

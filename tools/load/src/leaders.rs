@@ -8,7 +8,6 @@ use std::time::Duration;
 use cli::CliError;
 use client::{AskError, Cluster, Topic};
 use kafka_protocol::protocol::Request;
-use net::client::ClientOptions;
 use net::frame::FrameError;
 use net::transport::Transport;
 use net::wire::WireError;
@@ -73,8 +72,7 @@ pub struct Leaders {
 impl Leaders {
     /// A client for [`Leaders::new`]. Its timeout is short, so that a broker that hangs leaves time to ask another one.
     pub fn finder(cluster: &Cluster) -> Rc<Cluster> {
-        let answer_bytes_max = ClientOptions::default().answer_bytes_max;
-        Rc::new(cluster.beside(cluster.broker_timeout(), answer_bytes_max))
+        Rc::new(cluster.beside(cluster.broker_timeout()))
     }
 
     pub fn new(finder: Rc<Cluster>, topic: Topic) -> Rc<Leaders> {

@@ -52,7 +52,7 @@ async fn ask(
         return shared.forward_balance(controller.0, request).await;
     }
     // A connection answers in order, so a slow request gets its own.
-    let own = shared.beside(PLAN_TIMEOUT, STATUS_BYTES_MAX);
+    let own = shared.beside_with_limit(PLAN_TIMEOUT, STATUS_BYTES_MAX);
     let own = own.with_broker_timeout(PLAN_TIMEOUT);
     own.forward_balance(controller.0, request).await
 }

@@ -9,7 +9,6 @@ use std::time::Duration;
 use cli::CliError;
 use client::{AskError, Cluster, FetchConfig, Membership, MembershipConfig};
 use futures_util::future::{Either, select};
-use net::client::ClientOptions;
 use reactor::sync::Notify;
 
 use crate::consumer::{Arrivals, Consumer, Place};
@@ -64,8 +63,7 @@ impl Subscription {
     /// Is the member with this number until the task is aborted. A failure ends the run.
     pub async fn take_part(self: Rc<Self>, number: usize) {
         // A join holds up its connection until the other members have joined, too.
-        let answer_bytes_max = ClientOptions::default().answer_bytes_max;
-        let cluster = self.leaders.cluster.beside(self.run.timeout, answer_bytes_max);
+        let cluster = self.leaders.cluster.beside(self.run.timeout);
         let membership = Membership::new(MembershipConfig {
             group: self.group.clone(),
             topics: vec![self.leaders.name.clone()],

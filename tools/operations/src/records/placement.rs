@@ -20,7 +20,7 @@ struct Sample {
 pub async fn tombstone_warning(cluster: &Cluster, topic: &Topic, partitioner: Partitioner) -> Option<String> {
     // Own connections: records must not wait behind a fetch that is given up.
     let timeout = cluster.broker_timeout();
-    let cluster = cluster.beside(timeout, ANSWER_BYTES_MAX);
+    let cluster = cluster.beside_with_limit(timeout, ANSWER_BYTES_MAX);
     let sample = reactor::timeout(timeout, Box::pin(Sample::read(&cluster, topic))).await;
     let doubt = sample.ok()?.ok()?.doubt(partitioner)?;
     Some(format!(

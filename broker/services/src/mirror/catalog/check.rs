@@ -52,7 +52,7 @@ pub async fn check(
     let mut plan = Plan::new(node, &image, link, &topics, &ConfigRefresh::None);
     // A broker answers the requests of one connection in order, so the slow questions get connections of their own.
     let [for_configs, for_sizes, for_records] =
-        [(); 3].map(|()| source.beside(source.timeout(), RESPONSE_BYTES_MAX));
+        [(); 3].map(|()| source.beside_with_limit(source.timeout(), RESPONSE_BYTES_MAX));
     let ((mut report, unusable), configs, unreadable, usage, ranges) = join5(
         join(
             Box::pin(check_settings(node, &image, link, source, &topics, deadline)),

@@ -125,7 +125,8 @@ async fn in_time<T>(
 impl Scope<'_> {
     /// A broker answers the requests of one connection in order, so each part has connections of its own.
     fn connect(&self) -> Cluster {
-        self.source.beside(self.source.timeout(), RESPONSE_BYTES_MAX)
+        self.source
+            .beside_with_limit(self.source.timeout(), RESPONSE_BYTES_MAX)
     }
 
     async fn records(&self) -> Result<Rehearsal, Problem> {

@@ -4,7 +4,6 @@ use std::cell::{Cell, RefCell};
 
 use client::{AskError, Cluster, Commits, GroupType};
 use kafka_protocol::messages::MetadataRequest;
-use net::client::ClientOptions;
 use reactor::join_all;
 
 /// With 5 ms for a commit, this stores about 3,000 groups in a second. A client connects to a broker when it first needs it.
@@ -21,7 +20,7 @@ pub struct PooledClient {
 impl ClientPool {
     pub fn beside(local: &Cluster) -> ClientPool {
         let clients = (0..CLIENT_COUNT).map(|_| PooledClient {
-            cluster: local.beside(local.timeout(), ClientOptions::default().answer_bytes_max),
+            cluster: local.beside(local.timeout()),
             committing_at: Cell::new(None),
         });
         ClientPool(clients.collect())

@@ -38,7 +38,9 @@ struct Preview(Answer<Status>);
 impl Question for Preview {
     /// On the session's own connection, it would hold up all other pages.
     async fn ask(visit: &Visit, _: Option<Rc<Preview>>) -> Result<Preview, Failure> {
-        let cluster = visit.cluster.beside(PREVIEW_TIMEOUT, PREVIEW_BYTES_MAX);
+        let cluster = visit
+            .cluster
+            .beside_with_limit(PREVIEW_TIMEOUT, PREVIEW_BYTES_MAX);
         let answer = PREVIEW.run(Context::unattended(&cluster)).await?;
         Ok(Preview(answer))
     }

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use maud::{Markup, html};
 use mirror::CheckReport;
-use net::client::ClientOptions;
 use operations::mirror::{
     Check, Create, Source, findings, parse_config_name, parse_source, parse_throttle, text,
 };
@@ -168,8 +167,6 @@ pub async fn create(visit: &Visit) -> Outcome {
 
 /// The broker waits for the source, and the session's other pages must not wait behind it.
 async fn run_beside<O: Operation>(visit: &Visit, operation: &O) -> Result<Answer<O::Output>, Failure> {
-    let cluster = visit
-        .cluster
-        .beside(SOURCE_TIMEOUT, ClientOptions::default().answer_bytes_max);
+    let cluster = visit.cluster.beside(SOURCE_TIMEOUT);
     Ok(operation.run(Context::unattended(&cluster)).await?)
 }

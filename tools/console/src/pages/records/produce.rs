@@ -3,7 +3,6 @@
 use client::{AskError, Partitioner, Producer, Topic};
 use engine::batch::BatchBuilder;
 use maud::{Markup, html};
-use net::client::ClientOptions;
 use operations::CommandLine;
 use operations::Quoted;
 use operations::records::{Header, JsonRecord, tombstone_warning};
@@ -159,9 +158,7 @@ async fn send(visit: &Visit, topic: Topic, partition: i32, record: &JsonRecord) 
         &headers,
     );
     // The request waits for all replicas, and the session's other pages must not wait behind it.
-    let cluster = visit
-        .cluster
-        .beside(visit.cluster.timeout(), ClientOptions::default().answer_bytes_max);
+    let cluster = visit.cluster.beside(visit.cluster.timeout());
     let producer = Producer::idempotent(&cluster, topic).await?;
     producer.send(&cluster, partition, batch.build()?).await
 }

@@ -36,7 +36,7 @@ impl Schemas {
     /// `None` if the registry is off.
     pub fn of(visit: &Visit) -> Option<Schemas> {
         visit.has_registry.then(|| Schemas {
-            cluster: visit.cluster.beside(TIMEOUT, ANSWER_BYTES_MAX),
+            cluster: visit.cluster.beside_with_limit(TIMEOUT, ANSWER_BYTES_MAX),
             decoder: Decoder::new(Parts::All),
             waited: Cell::default(),
             subjects: Cell::default(),

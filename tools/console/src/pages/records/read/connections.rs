@@ -30,7 +30,11 @@ struct Spare {
 impl Connections {
     pub fn of(visit: &Visit) -> Connections {
         let spare = visit.memory.of::<Spare>().connections.take();
-        spare.unwrap_or_else(|| Connections(Rc::new(visit.cluster.beside(TIMEOUT, ANSWER_BYTES_MAX))))
+        spare.unwrap_or_else(|| {
+            Connections(Rc::new(
+                visit.cluster.beside_with_limit(TIMEOUT, ANSWER_BYTES_MAX),
+            ))
+        })
     }
 
     /// Leaves them to the session's next reader.

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use client::{AskError, FetchedBatches, OffsetSpec, Position, Topic};
-use net::client::{ClientError, ClientOptions};
+use net::client::ClientError;
 use net::frame_receiver::LostConnection;
 use operations::records::Ranges;
 use reactor::Instant;
@@ -109,10 +109,7 @@ impl Scan {
         if let Err(AskError::Connection(ClientError::Lost(LostConnection::Frame(_)))) = answer {
             turn = Some(Rc::new(turns::large_batch(self.purpose).await?));
             // A connection keeps the buffer of its largest answer, so this one serves once.
-            let roomy = self.connections.0.beside(
-                self.connections.0.timeout(),
-                ClientOptions::default().answer_bytes_max,
-            );
+            let roomy = self.connections.0.beside(self.connections.0.timeout());
             answer = fetching.request.send(&roomy).await;
         }
         let (answer, mut trouble) = match answer {
