@@ -8,6 +8,7 @@ does not survive.
 """
 
 import json
+import os
 import re
 import shutil
 import signal
@@ -317,6 +318,8 @@ class Cluster:
             error = wire.create_topic(topic, partitions, replicas, **configs)
         assert error == 0, f"CreateTopics of {topic}: error {error}"
         self.await_in_sync(topic, replicas=replicas)
+        # Shards apply an image one after the other, and take new connections in turn. By default, each core has one.
+        wait_until(lambda: all(self.in_sync(topic, replicas=replicas) for _ in range(os.cpu_count())), f"all shards to know {topic}")
 
     def brokers(self):
         """Ids of the brokers that all brokers know."""

@@ -224,8 +224,6 @@ def follower(t, place):
         leader = cluster.leader_of("near")
         [near] = [cluster[number] for number in cluster.others(leader)]
         with Client(cluster[leader].address) as client:
-            # Shards apply an image one after the other, and another one may have answered the request for metadata.
-            wait_until(lambda: client.latest_offset("near", 0) == (0, 0), "this connection's shard to know the topic")
             client.append("near", [bulk(1000)] * 21)
             client.await_remote("near", 20)
             answer = client.call(OFFSET_FOR_LEADER_EPOCH, 2, int32(1) + string("near") + int32(1) + int32(0) + int32(-1) + int32(0))
