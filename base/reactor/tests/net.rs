@@ -189,6 +189,24 @@ on_both! {
 }
 
 on_both! {
+    /// Breaks in production: a slow consumer gets zeros, because retention has deleted the segment that waits in its socket.
+    async fn sent_pages_outlast_the_removal_of_their_file() {
+        let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory");
+        let (path, content) = (dir.path().join("log"), pattern((9 << 20) + 100));
+        std::fs::write(&path, &content).expect("write");
+        let file = reactor::File::open(&path, reactor::OpenMode::Read).expect("open");
+        let (client, server) = pair().await;
+        // A removal in pieces of 8 MiB from the end would cut the file within this slice.
+        let (offset, len) = (1 << 20, 32 << 10);
+        let slice = SendChunk::File { file, offset, len, inspector: reactor::Inspector::NONE };
+        server.send(vec![slice]).await.expect("send");
+        server.shutdown();
+        reactor::remove_gently(path).await.expect("remove");
+        assert_same(&drain(&client).await, &content[offset as usize..][..len as usize]);
+    }
+}
+
+on_both! {
     /// A fetch response with header, file slices and trailer, to a consumer that reads in small steps.
     async fn files_are_sent_whole_to_a_slow_reader() {
         let dir = tempfile::tempdir().expect("a directory");
