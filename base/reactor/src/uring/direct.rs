@@ -74,7 +74,7 @@ impl Driver {
         // SAFETY: the caller's promise; file and buffer are kept until the kernel has finished.
         let request = unsafe { Request::begin(self, entry, Keep::Aligned { _file: file, buf }) };
         let _in_flight = self.hasten_transfer();
-        let (result, keep) = request.await;
+        let (result, keep) = request.with_thread().await;
         let Keep::Aligned { buf, .. } = keep else {
             unreachable!("a request gives back what it was given to keep")
         };

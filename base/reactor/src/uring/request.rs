@@ -5,7 +5,9 @@ use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::pin::Pin;
 use std::rc::Rc;
+use std::sync::Once;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use io_uring::types::{Fd, FsyncFlags};
@@ -16,6 +18,9 @@ use super::operation::{Keep, Operation};
 use crate::file_error::of_sync;
 use crate::opened::OsFile;
 use crate::slab::Key;
+use crate::timers::sleep;
+
+const THREAD_RETRY: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Direction {
@@ -51,6 +56,25 @@ impl Request {
             key: Some(key),
         }
     }
+
+    /// Awaits a request that may need a thread of the kernel. If it [found none](lacked_thread), this pauses before the caller repeats it.
+    pub(super) async fn with_thread(self) -> (io::Result<u32>, Keep) {
+        static WARNED: Once = Once::new();
+        let done = self.await;
+        if done.0.as_ref().is_err_and(lacked_thread) {
+            WARNED.call_once(|| {
+                tracing::warn!("the kernel cannot start a thread for the disk, retrying: raise pids.max, TasksMax or `ulimit -u`");
+            });
+            Box::pin(sleep(THREAD_RETRY)).await;
+        }
+        done
+    }
+}
+
+/// The kernel cancels a request for which it cannot start a thread. That request has not begun, so even a sync may be repeated. The driver
+/// itself cancels only requests that nobody awaits.
+pub(crate) fn lacked_thread(error: &io::Error) -> bool {
+    error.raw_os_error() == Some(libc::ECANCELED)
 }
 
 impl Future for Request {
@@ -124,9 +148,14 @@ impl Driver {
         let entry = opcode::Fsync::new(Fd(file.as_raw_fd()))
             .flags(FsyncFlags::DATASYNC)
             .build();
-        // SAFETY: names no memory; the descriptor is kept.
-        let request = unsafe { Request::start(self, entry, Keep::File { _file: file })? };
-        request.await.0.map(drop).map_err(of_sync)
+        loop {
+            // SAFETY: names no memory; the descriptor is kept.
+            let request = unsafe { Request::start(self, entry.clone(), Keep::File { _file: file.clone() })? };
+            match request.with_thread().await.0 {
+                Err(error) if lacked_thread(&error) => {}
+                result => return result.map(drop).map_err(of_sync),
+            }
+        }
     }
 
     pub(crate) async fn read(self: &Rc<Self>, file: OsFile, offset: u64, len: usize) -> io::Result<Bytes> {
@@ -142,7 +171,7 @@ impl Driver {
             // SAFETY: `left` bytes fit into the free part of `buf`, whose capacity is at least `len`, and whose heap
             // memory does not move with it. Buffer and descriptor are kept.
             let request = unsafe { Request::start(self, entry, Keep::Read { file, buf })? };
-            let (result, keep) = request.await;
+            let (result, keep) = request.with_thread().await;
             let Keep::Read {
                 file: kept_file,
                 buf: kept_buf,
@@ -155,7 +184,7 @@ impl Driver {
                 Ok(0) => break,
                 // SAFETY: the kernel has written `n <= left` bytes into the free part.
                 Ok(n) => unsafe { buf.advance_mut(n as usize) },
-                Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
+                Err(e) if e.kind() == io::ErrorKind::Interrupted || lacked_thread(&e) => {}
                 Err(e) => return Err(e),
             }
         }
