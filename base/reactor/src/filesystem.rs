@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::device::Device;
+use crate::file_error::of_sync;
 use crate::file_system_type::FileSystemType;
 use crate::kernel::{SYNCFS_REPORTS_ERRORS, kernel_version};
 #[cfg(feature = "simulation")]
@@ -80,7 +81,15 @@ impl FileSystem {
     /// kernels cannot report this, see [`FileSystem::can_sync_all`].
     pub fn sync_all_blocking(&self) -> io::Result<()> {
         match &self.kind {
-            Kind::Os { directory, .. } => sys::file::sync_file_system(directory),
+            Kind::Os { directory, .. } => {
+                sys::file::sync_file_system(directory)?;
+                if FileSystemType::of(directory) != FileSystemType::Xfs {
+                    return Ok(());
+                }
+                // XFS flushes the device's cache only together with its log, which overwritten blocks can leave clean. A directory's
+                // fsync also needs a change in the log.
+                sys::file::touch(directory).and_then(|()| directory.sync_all().map_err(of_sync))
+            }
             #[cfg(feature = "simulation")]
             Kind::Sim { disk, directory } => disk.sync_all(directory),
         }

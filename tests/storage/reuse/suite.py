@@ -1,5 +1,6 @@
 """A busy partition writes its segments over deleted ones. Clients and Kafka's tools see only its own records."""
 
+import contextlib
 import itertools
 import json
 import shutil
@@ -71,6 +72,38 @@ def run(t):
     finally:
         broker.kill()
         disk.remove()
+    if t.pace == "quick":  # the gate must pass on older kernels
+        return
+    with t.case("on a disk with sectors of 8 KiB, the records of a reused segment survive a power cut"), contextlib.ExitStack() as stack:
+        large_sectors(t.broker(SETTINGS, start=False), stack)
+
+
+def large_sectors(broker, stack):
+    """Such a disk rejects direct writes of 4 KiB, which then go through the page cache."""
+    def mount(image):
+        code, device = command(["losetup", "--find", "--show", "--sector-size", "8192", image], check=False)[:2]
+        if code == 0:
+            stack.callback(command, ["losetup", "--detach", device.strip()])
+        image.with_suffix("").mkdir()
+        if code != 0 or command(["mount", device.strip(), image.with_suffix("")], check=False)[0] != 0:
+            raise Skip("ext4 has blocks larger than a page from Linux 6.19 on")
+        stack.callback(command, ["umount", "-l", image.with_suffix("")])
+        stack.callback(broker.kill)
+        broker.data_dir = image.with_suffix("") / "data"
+
+    image, cut = broker.home / "large.img", broker.home / "cut.img"
+    command(["truncate", "--size=512M", image])
+    command(["mkfs.ext4", "-q", "-F", "-b", "8192", image])
+    mount(image)
+    stream = Stream(broker.start())
+    stream.produce_until_reused(broker.data_dir / "busy-0")
+    broker.kill()
+    # The image has what has reached the disk. A write-back during the copy would give a state that the disk never had.
+    while command(["cmp", "--silent", image, cut], check=False)[0] != 0:
+        command(["cp", "--sparse=always", image, cut])
+    mount(cut)
+    broker.start()
+    stream.check(stream.by_kcat)
 
 
 def cases(t, broker, disk):

@@ -26,6 +26,7 @@ The minutes are those of the last three parts. The builds and the other parts co
                   drills       every fault of three real brokers, on each metadata store
                   conformance  the contract of a metadata store, also on etcd with one and five members
                   damage       100 rounds of damage to a replica of three real brokers
+                  sectors      reused segments, also after a power cut on a disk with sectors of 8 KiB; needs Linux 6.19
                   liveness     50 rounds of hung disks, full disks and cut links on three real brokers
                   stores       tiered storage with all its cases: SeaweedFS, MinIO, Azurite and a slow link
                   mirrors      mirrors of three Kafka brokers: elections, kill -9, Kafka Streams, 10,000 idle partitions
@@ -55,7 +56,7 @@ enum Part {
 
 /// The parts in their order, with names and shares of the time. Those without a share run once. The suites cannot stop in the middle, so
 /// they come before the parts that can make up for them.
-const PARTS: [(Part, &str, u32); 19] = [
+const PARTS: [(Part, &str, u32); 20] = [
     (Part::Seeds, "seeds", 0),
     (Part::Hunts, "hunts", 0),
     (Part::Instructions, "instructions", 0),
@@ -63,6 +64,7 @@ const PARTS: [(Part, &str, u32); 19] = [
     (Part::Whole("cluster", Pace::Thorough), "drills", 0),
     (Part::Whole("conformance", Pace::Thorough), "conformance", 0),
     (Part::Whole("storage/damage", Pace::Long), "damage", 0),
+    (Part::Whole("storage/reuse", Pace::Thorough), "sectors", 0),
     (Part::Whole("liveness", Pace::Thorough), "liveness", 0),
     (Part::Whole("tiered", Pace::Thorough), "stores", 0),
     (Part::Whole("mirror", Pace::Thorough), "mirrors", 0),
@@ -240,7 +242,7 @@ mod tests {
     fn options_select_parts_or_are_refused() {
         let options = parse("30 --only simulations --seed 7 --only fuzz").expect("valid");
         assert_eq!((options.time.as_secs(), options.seed), (1800, 7));
-        assert_eq!(options.parts, PARTS[17..]);
+        assert_eq!(options.parts, PARTS[18..]);
         assert_eq!(parse("1").expect("valid").parts, PARTS);
         for wrong in [
             "",

@@ -8,6 +8,7 @@ use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
 use super::{check, check_len};
+use crate::aligned::BLOCK_BYTES;
 use crate::direct::Sync;
 use crate::file_error::of_sync;
 
@@ -75,12 +76,12 @@ pub(crate) fn first_hole(fd: &impl AsRawFd) -> io::Result<u64> {
     u64::try_from(position).map_err(|_| io::Error::last_os_error())
 }
 
-/// Whether O_DIRECT really bypasses the page cache. ext4 ignores it for some encrypted files. False before Linux 6.1, which
-/// does not say.
+/// Whether O_DIRECT really bypasses the page cache for blocks of [`BLOCK_BYTES`]. ext4 ignores it for some encrypted files, and a disk
+/// with larger sectors rejects such blocks. False before Linux 6.1, which does not say.
 pub(crate) fn takes_direct_io(fd: &impl AsRawFd) -> bool {
-    /// From `linux/stat.h`: the request for the alignment of direct I/O, and its place among the words of `struct statx`.
+    /// From `linux/stat.h`: the request for the alignment of direct I/O, and the places of those of memory and offsets in `struct statx`.
     const STATX_DIOALIGN: u32 = 0x2000;
-    const OFFSET_ALIGN_WORD: usize = 39;
+    const ALIGN_WORDS: [usize; 2] = [38, 39];
     let mut words = [0u32; 64];
     // SAFETY: the path is an empty C string, and `words` has the 256 bytes of `struct statx`.
     let result = unsafe {
@@ -94,7 +95,8 @@ pub(crate) fn takes_direct_io(fd: &impl AsRawFd) -> bool {
             stat,
         )
     };
-    result == 0 && words[0] & STATX_DIOALIGN != 0 && words[OFFSET_ALIGN_WORD] != 0
+    let fits = |word: usize| (1..=BLOCK_BYTES as u32).contains(&words[word]);
+    result == 0 && words[0] & STATX_DIOALIGN != 0 && ALIGN_WORDS.into_iter().all(fits)
 }
 
 /// One `pread`.
@@ -164,6 +166,12 @@ pub(crate) fn sync_file_system(fd: &impl AsRawFd) -> io::Result<()> {
     check(unsafe { libc::syncfs(fd.as_raw_fd()) })
         .map(drop)
         .map_err(of_sync)
+}
+
+/// Sets the times of a file to the present. Unlike a given time, that needs only the permission to write.
+pub(crate) fn touch(fd: &impl AsRawFd) -> io::Result<()> {
+    // SAFETY: the null pointer stands for the present.
+    check(unsafe { libc::futimens(fd.as_raw_fd(), std::ptr::null()) }).map(drop)
 }
 
 pub(crate) fn sync_data(fd: &impl AsRawFd) -> io::Result<()> {
