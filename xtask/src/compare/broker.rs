@@ -18,6 +18,10 @@ const POLL: Duration = Duration::from_millis(20);
 /// The core of the broker, and the core of the load.
 pub const BROKER_CORE: &str = "0";
 pub const LOAD_CORE: &str = "1";
+/// Shards for cores that the machine lacks are not pinned, and so share the core of their process.
+const FIRST_ABSENT_CORE: usize = 900;
+/// The cache is full during a turn, as under a lasting load, and cannot hold the backlog. A shard with less than 32 MiB copies more.
+pub const CACHE_BYTES_PER_SHARD: usize = 32 << 20;
 
 /// The server that a run measures.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,6 +58,7 @@ pub struct Home {
     cloud_folder: Option<Folder>,
     jars: Option<PathBuf>,
     binary: PathBuf,
+    shards: usize,
     /// For ringlog, as on its command line.
     settings: Vec<String>,
     /// A program and its arguments, which run the broker and keep its process id.
@@ -66,7 +71,7 @@ impl Home {
         Home::of_ringlog(&session.binary, place, contender.name())?.for_contender(session, contender)
     }
 
-    /// The same for a Kafka with a log directory on each disk of the run.
+    /// Creates that of a Kafka with a log directory on each disk of the run.
     pub fn of_kafka_on_all_disks(session: &Session) -> Done<Home> {
         let name = Contender::Kafka.name();
         let cloud = session.cloud_disk.as_ref();
@@ -82,6 +87,7 @@ impl Home {
     fn for_contender(mut self, session: &Session, contender: Contender) -> Done<Home> {
         let options = &session.options;
         self.contender = contender;
+        self.shards = options.shards;
         self.jars.clone_from(&session.jars);
         self.settings.clone_from(&options.settings);
         match contender {
@@ -95,7 +101,7 @@ impl Home {
         Ok(self)
     }
 
-    /// The same for a ringlog outside a comparison.
+    /// Creates that of a ringlog outside a comparison.
     pub fn of_ringlog(binary: &Path, place: &Path, name: &str) -> Done<Home> {
         Ok(Home {
             contender: Contender::Ringlog,
@@ -104,6 +110,7 @@ impl Home {
             folder: Folder::make(place, name)?,
             jars: None,
             binary: binary.to_owned(),
+            shards: 1,
             settings: Vec::new(),
             cloud_folder: None,
             wrapper: Vec::new(),
@@ -122,15 +129,20 @@ impl Home {
     }
 
     /// Both brokers apply retention every second, not every five minutes. The files of a deleted topic stay for 0.1 s, not a minute.
-    pub fn with_prompt_retention(mut self) -> Done<Home> {
+    /// A new group waits 0.2 s for its members, not 3 s.
+    pub fn for_turns(mut self) -> Done<Home> {
         let properties = [
             "log.retention.check.interval.ms=1000",
             "log.segment.delete.delay.ms=100",
+            "group.initial.rebalance.delay.ms=200",
         ];
-        match self.contender {
-            Contender::Kafka => kafka::add_properties(self.path(), &properties.join("\n"))?,
-            _ => self.settings.extend(properties.map(str::to_owned)),
+        if self.contender == Contender::Kafka {
+            kafka::add_properties(self.path(), &properties.join("\n"))?;
         }
+        // These come first, so that --set overrides them.
+        let cache = format!("ringlog.cache.bytes={}", self.shards * CACHE_BYTES_PER_SHARD);
+        self.settings
+            .splice(..0, properties.map(str::to_owned).into_iter().chain([cache]));
         Ok(self)
     }
 
@@ -171,14 +183,11 @@ impl Home {
         match self.contender {
             Contender::Ringlog | Contender::Other => {
                 command.arg(&self.binary);
-                command.args([
-                    "serve",
-                    "--cores",
-                    BROKER_CORE,
-                    "--listen",
-                    &address,
-                    "--data-dir",
-                ]);
+                let cores = match self.shards {
+                    1 => BROKER_CORE.to_owned(),
+                    count => format!("{FIRST_ABSENT_CORE}-{}", FIRST_ABSENT_CORE + count - 1),
+                };
+                command.args(["serve", "--cores", &cores, "--listen", &address, "--data-dir"]);
                 command.arg(self.path().join("data"));
                 command.args(["--admin", &format!("127.0.0.1:{}", self.second_port)]);
                 for setting in &self.settings {
@@ -274,7 +283,7 @@ impl<'home> Broker<'home> {
         drop(self);
     }
 
-    /// The same for a broker that its owner will replace.
+    /// Kills a broker that its owner will replace.
     pub fn kill_in_place(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();

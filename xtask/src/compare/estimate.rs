@@ -1,7 +1,7 @@
 //! Estimates durations, so that a run can keep its time limit. The seconds are those of two slow virtual cores.
 
 use super::broker::Contender;
-use super::case::{Disk, Durability};
+use super::case::Durability;
 use super::options::Options;
 use super::row::Row;
 use std::time::Duration;
@@ -10,8 +10,10 @@ use std::time::Duration;
 const KAFKA_START_S: f64 = 25.0;
 /// Creating a turn's topic, and deleting it.
 const TOPIC_S: f64 = 1.5;
-/// The cloud disk's write-back after a turn without fsync, as a multiple of the turn. It is a mean over brokers and rows.
-const WRITE_BACK_TURNS: f64 = 1.2;
+/// Beyond its planned time, a turn of a workload forms groups, and waits for its last records.
+const WORKLOAD_S: f64 = 1.5;
+/// The rate of the workload `backlog`.
+const BACKLOG_BYTES_PER_S: f64 = 50e6;
 /// Filling a topic with large batches.
 const FILL_BYTES_PER_S: f64 = 125e6;
 
@@ -22,30 +24,31 @@ pub fn duration(options: &Options) -> Duration {
         true => Duration::from_secs_f64(KAFKA_START_S) + options.scale.warm_max,
         false => Duration::ZERO,
     };
-    let all_rounds = |(disk, row)| rounds(options, disk, row, options.rounds);
+    let all_rounds = |(_, row)| rounds(options, row, options.rounds);
     warm_up + options.schedule().into_iter().map(all_rounds).sum()
 }
 
 /// The preparation of a row, and this many rounds.
-pub fn rounds(options: &Options, disk: Disk, row: Row, count: usize) -> Duration {
+pub fn rounds(options: &Options, row: Row, count: usize) -> Duration {
     let scale = &options.scale;
     let each_broker = match row {
         Row::Retention => 4.0 * scale.kept_bytes as f64 / FILL_BYTES_PER_S,
         Row::Spread1000x2 => f64::from(scale.partitions) / 70.0,
         _ => 2.0 * scale.turn_warm.as_secs_f64(),
     };
-    round(options, disk, row) * count as u32
+    round(options, row) * count as u32
         + Duration::from_secs_f64(each_broker * options.contenders.len() as f64)
 }
 
 /// One round of a row on one disk, with all its brokers.
-pub fn round(options: &Options, disk: Disk, row: Row) -> Duration {
+pub fn round(options: &Options, row: Row) -> Duration {
     let scale = &options.scale;
-    let turn = (scale.turn_warm + scale.turn).as_secs_f64();
-    let write_back = match disk {
-        Disk::Cloud => scale.turn.as_secs_f64() * WRITE_BACK_TURNS,
-        Disk::Local => 0.0,
+    let workload_s = match row {
+        Row::Backlog => 2.0 * WORKLOAD_S + scale.backlog_bytes as f64 / BACKLOG_BYTES_PER_S,
+        Row::Keys | Row::Consumers => WORKLOAD_S,
+        _ => 0.0,
     };
+    let turn = (scale.turn_warm + scale.turn).as_secs_f64() + workload_s;
     let seconds = |who: Contender| {
         let start = if who == Contender::Kafka {
             KAFKA_START_S
@@ -55,7 +58,7 @@ pub fn round(options: &Options, disk: Disk, row: Row) -> Duration {
         match row {
             Row::Recover => 2.2 * start + scale.restart_bytes as f64 / FILL_BYTES_PER_S,
             Row::Disk => 9.0 + 7.0 * scale.disk_each.as_secs_f64(),
-            _ => Durability::ALL.len() as f64 * (TOPIC_S + turn) + write_back,
+            _ => Durability::ALL.len() as f64 * (TOPIC_S + turn),
         }
     };
     Duration::from_secs_f64(options.contenders_of(row).into_iter().map(seconds).sum())
@@ -67,8 +70,8 @@ mod tests {
 
     /// A summary that takes longer is not run on every release.
     #[test]
-    fn the_summary_is_planned_for_about_half_an_hour() {
+    fn the_summary_is_planned_for_less_than_its_time_limit() {
         let planned = duration(&Options::parse(&[]).expect("the defaults"));
-        assert!((20..35).contains(&(planned.as_secs() / 60)), "{planned:?}");
+        assert!((20..45).contains(&(planned.as_secs() / 60)), "{planned:?}");
     }
 }

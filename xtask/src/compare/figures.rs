@@ -11,20 +11,22 @@ pub const TIME: &str = "ms";
 pub const WRITTEN: &str = "bytes written per byte";
 pub const MEMORY: &str = "MiB resident";
 
-/// A reason why a broker may be better than its figure.
+/// A reason to read a figure with care.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mark {
     Saturated,
     Unsteady,
+    Overloaded,
 }
 
 impl Mark {
-    pub const ALL: [Mark; 2] = [Mark::Saturated, Mark::Unsteady];
+    pub const ALL: [Mark; 3] = [Mark::Saturated, Mark::Unsteady, Mark::Overloaded];
 
     pub fn sign(self) -> char {
         match self {
             Mark::Saturated => '*',
             Mark::Unsteady => '+',
+            Mark::Overloaded => '!',
         }
     }
 
@@ -36,6 +38,9 @@ impl Mark {
         match self {
             Mark::Saturated => "The load used its whole core: the broker may be faster.",
             Mark::Unsteady => "The broker was still warming up: it may become faster.",
+            Mark::Overloaded => {
+                "The broker did not keep the rate of the producers: the latency is that of their queue."
+            }
         }
     }
 }

@@ -49,6 +49,14 @@ pub fn prepare(jars: &Path, home: &Home, controller: u16) -> Done {
     shell::output(format.arg(&properties)).map(|_| ())
 }
 
+/// The version in the name of the broker's jar.
+pub fn version(jars: &Path) -> Option<String> {
+    fs::read_dir(jars).ok()?.flatten().find_map(|jar| {
+        let name = jar.file_name().into_string().ok()?;
+        Some(name.strip_prefix("kafka_2.13-")?.strip_suffix(".jar")?.to_owned())
+    })
+}
+
 /// Makes Kafka create new partitions on this disk, by cordoning its other log directory (KIP-1066).
 pub fn select_disk(session: &Session, broker: &Broker<'_>, disk: Disk) -> Done {
     let home = broker.home();

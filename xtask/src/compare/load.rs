@@ -4,8 +4,10 @@ use super::broker::{Broker, LOAD_CORE, pinned};
 use super::session::Session;
 use crate::shell::{self, Done};
 use serde_json::Value;
+use std::io;
 use std::path::Path;
-use std::process::Stdio;
+use std::process::{Output, Stdio};
+use std::thread::{self, JoinHandle};
 use std::time::{Duration, UNIX_EPOCH};
 
 /// Above this share of its core, the load is the limit and not the broker.
@@ -29,8 +31,6 @@ pub enum Length {
     /// Warm-up that is not measured, then the measured time.
     Seconds(Duration, Duration),
     Records(u64),
-    /// Until the end of the topic.
-    All,
 }
 
 impl Load {
@@ -39,6 +39,16 @@ impl Load {
             words: line.split_whitespace().map(str::to_owned).collect(),
             ..Load::default()
         }
+    }
+
+    /// Runs a file of `benches/workloads`.
+    pub fn workload(name: &str) -> Load {
+        Load::new(&format!("run benches/workloads/{name}.yaml"))
+    }
+
+    pub fn with(mut self, arguments: &str) -> Load {
+        self.words.extend(Load::new(arguments).words);
+        self
     }
 
     /// Adds a config for the topic, which the run creates.
@@ -63,7 +73,7 @@ impl Load {
         if session.options.time_limit.is_some() {
             let planned = match length {
                 Length::Seconds(warmup, measured) => warmup + measured,
-                Length::Records(_) | Length::All => OVERDUE,
+                Length::Records(_) => OVERDUE,
             };
             command.args([
                 "timeout",
@@ -72,11 +82,23 @@ impl Load {
             ]);
         }
         command.arg(&session.binary).arg("bench").args(&self.words);
-        command.args(["--json", "--topic", topic, "--bootstrap", &broker.bootstrap()]);
+        command.args(["--json", "--bootstrap", &broker.bootstrap()]);
+        let is_workload = self.words.first().is_some_and(|word| word == "run");
+        if !is_workload {
+            command.args(["--topic", topic]);
+        }
         for config in &self.topic_configs {
             command.args(["--topic-config", config]);
         }
         match length {
+            Length::Seconds(warmup, measured) if is_workload => {
+                for (key, time) in [("warmup", warmup), ("test", measured)] {
+                    command.arg(format!(
+                        "--set={key}DurationMinutes={}",
+                        time.as_secs_f64() / 60.0
+                    ));
+                }
+            }
             Length::Seconds(warmup, measured) => {
                 command.args(["--warmup", &warmup.as_secs_f64().to_string()]);
                 command.args(["--seconds", &measured.as_secs_f64().to_string()]);
@@ -84,7 +106,6 @@ impl Load {
             Length::Records(records) => {
                 command.args(["--records", &records.to_string()]);
             }
-            Length::All => {}
         }
         command.args(["--watch-pid", &broker.pid().to_string()]);
         start(command)
@@ -107,7 +128,7 @@ impl FirstAck {
         command.args(["--bootstrap", &format!("127.0.0.1:{port}"), "--topic", topic]);
         command.args(["--partitions", &partitions.to_string()]);
         let probe = start(command)?;
-        std::thread::sleep(Duration::from_millis(100)); // the start of this process must not compete with the broker's start
+        thread::sleep(Duration::from_millis(100)); // the start of this process must not compete with the broker's start
         Ok(FirstAck { probe })
     }
 
@@ -127,7 +148,8 @@ impl FirstAck {
 
 pub struct Running {
     line: String,
-    child: std::process::Child,
+    /// Reads the output meanwhile: a full pipe would stop the load.
+    waiter: JoinHandle<io::Result<Output>>,
 }
 
 pub fn start(mut command: std::process::Command) -> Done<Running> {
@@ -138,15 +160,18 @@ pub fn start(mut command: std::process::Command) -> Done<Running> {
         .stderr(Stdio::piped())
         .spawn()
         .map_err(|why| format!("{line}: {why}"))?;
-    Ok(Running { line, child })
+    let waiter = thread::spawn(move || child.wait_with_output());
+    Ok(Running { line, waiter })
 }
 
 impl Running {
+    pub fn is_running(&self) -> bool {
+        !self.waiter.is_finished()
+    }
+
     pub fn finish(self) -> Done<Report> {
-        let done = self
-            .child
-            .wait_with_output()
-            .map_err(|why| format!("{}: {why}", self.line))?;
+        let done = self.waiter.join().map_err(|_| "a thread has panicked")?;
+        let done = done.map_err(|why| format!("{}: {why}", self.line))?;
         let said = String::from_utf8_lossy(&done.stderr);
         if !done.status.success() {
             return Err(format!(
@@ -161,11 +186,7 @@ impl Running {
         let json = json.ok_or_else(|| format!("{}: no JSON in {text}", self.line))?;
         let json = serde_json::from_str(json).map_err(|why| format!("{json}: {why}"))?;
         let report = Report { json };
-        // A load that has not kept its rate is another load.
-        if ["errors", "unsent"]
-            .iter()
-            .any(|key| report.number(key).unwrap_or(0.0) > 0.0)
-        {
+        if report.has_any("errors") {
             return Err(format!("{}: {}", self.line, said.trim()));
         }
         Ok(report)
@@ -179,22 +200,33 @@ pub struct Report {
 }
 
 impl Report {
+    /// A slash separates the keys of nested objects.
     pub fn number(&self, key: &str) -> Done<f64> {
-        let number = self.json.get(key).and_then(Value::as_f64);
+        let number = self.json.pointer(&format!("/{key}")).and_then(Value::as_f64);
         number.ok_or_else(|| format!("no {key} in {}", self.json))
+    }
+
+    /// Whether this count is above 0 for the producers or the consumers.
+    pub fn has_any(&self, key: &str) -> bool {
+        let keys = [key.to_owned(), format!("consumers/{key}")];
+        keys.iter()
+            .any(|key| self.number(key).is_ok_and(|count| count > 0.0))
+    }
+
+    /// The end of each interval in seconds, and its MB/s.
+    pub fn series(&self, of: &str) -> Done<Vec<(f64, f64)>> {
+        let point = |point: &Value| point["end_s"].as_f64().zip(point["mb_per_s"].as_f64());
+        let points = self.json[of]["series"].as_array();
+        let series = points.and_then(|points| points.iter().map(point).collect());
+        series.ok_or_else(|| format!("no series of {of} in {}", self.json))
     }
 
     pub fn milliseconds(&self, key: &str) -> Done<f64> {
         Ok(self.number(key)? / 1e3)
     }
 
-    pub fn broker_seconds(&self) -> Done<f64> {
-        let seconds = self.json.pointer("/usage/watched_s").and_then(Value::as_f64);
-        seconds.ok_or_else(|| format!("no processor time of the broker in {}", self.json))
-    }
-
     pub fn cpu_seconds_per_gb(&self) -> Done<f64> {
-        Ok(self.broker_seconds()? / (self.counted("bytes")? / 1e9))
+        Ok(self.number("usage/watched_s")? / (self.counted("bytes")? / 1e9))
     }
 
     /// A number that is used as a divisor.
@@ -207,9 +239,8 @@ impl Report {
 
     /// Busy share of the load's core.
     pub fn load_busy(&self) -> f64 {
-        let core: usize = LOAD_CORE.parse().unwrap_or(1);
-        let share = self.json.pointer(&format!("/usage/cores_busy/{core}"));
-        share.and_then(Value::as_f64).unwrap_or(0.0)
+        self.number(&format!("usage/cores_busy/{LOAD_CORE}"))
+            .unwrap_or(0.0)
     }
 
     pub fn is_load_saturated(&self) -> bool {
@@ -263,7 +294,7 @@ mod tests {
     /// The keys that `ringlog bench --json` prints.
     #[test]
     fn a_report_is_read() {
-        let json = r#"{"bytes": 2e9, "records": 1000, "p99_us": 1500.0, "usage": {"load_s": 1, "watched_s": 3.0, "cores_busy": [0.5, 0.98]}}"#;
+        let json = r#"{"bytes": 2e9, "records": 1000, "p99_us": 1500.0, "errors": 0, "consumers": {"unsent": 3}, "usage": {"load_s": 1, "watched_s": 3.0, "cores_busy": [0.5, 0.98]}}"#;
         let report = Report {
             json: serde_json::from_str(json).expect("JSON"),
         };
@@ -271,5 +302,6 @@ mod tests {
         assert_eq!(report.cpu_seconds_per_gb(), Ok(1.5));
         assert!(report.is_load_saturated());
         assert!(report.number("p50_us").is_err());
+        assert!(report.has_any("unsent") && !report.has_any("errors"));
     }
 }

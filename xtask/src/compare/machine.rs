@@ -2,7 +2,7 @@
 
 use crate::shell::{self, Done};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Writes back all dirty pages of the file system.
 pub fn sync(place: &Path) -> Done {
@@ -22,16 +22,18 @@ fn seconds_of(name: &str, column: usize) -> f64 {
     ticks.unwrap_or(0.0) / 100.0
 }
 
+/// The folder in sysfs of the block device that holds `place`.
+pub fn device(place: &Path) -> Done<PathBuf> {
+    let mut findmnt = shell::program("findmnt");
+    let number = shell::output(findmnt.args(["-n", "-o", "MAJ:MIN", "-T"]).arg(place))?;
+    Ok(Path::new("/sys/dev/block").join(number.trim()))
+}
+
 /// Bytes written to the disk that holds `place`, since the machine started.
 pub fn bytes_written(place: &Path) -> Done<u64> {
     const SECTOR_BYTES: u64 = 512;
     const SECTORS_WRITTEN: usize = 6;
-    let device = shell::output(
-        shell::program("findmnt")
-            .args(["-n", "-o", "MAJ:MIN", "-T"])
-            .arg(place),
-    )?;
-    let stat = shell::read(Path::new(&format!("/sys/dev/block/{}/stat", device.trim())))?;
+    let stat = shell::read(&device(place)?.join("stat"))?;
     let sectors = stat
         .split_whitespace()
         .nth(SECTORS_WRITTEN)

@@ -3,6 +3,8 @@
 //! The broker is pinned to core 0, the load (`ringlog bench`) to core 1. Only one broker is under load at a time. Because the speed of a
 //! shared machine changes, both brokers are measured in each round, and every other round begins with the second one. Tables show medians.
 //!
+//! Turns last seconds, so the memory is scaled down with them: ringlog gets a small cache, and each disk a [`dirty_limit`].
+//!
 //! [`options`] is the command line, [`row`] lists the measurements, and a [`case`] is a row on one disk at one durability. [`estimate`]
 //! adds up their durations, and [`session`] is what they share. [`place`] creates data directories, [`broker`] and [`kafka`] start brokers
 //! there, [`load`] runs the load.
@@ -17,6 +19,7 @@ mod backlog;
 mod broker;
 mod case;
 mod chart;
+mod dirty_limit;
 mod estimate;
 mod figures;
 mod kafka;

@@ -11,18 +11,19 @@ pub const USAGE: &str = "\
 usage: cargo xtask compare [ROW]... [OPTION]...
 
 sets of rows:
-  summary             the rows of README.md and docs/reference/performance.md (default; under 35 minutes)
-  spread              6x15 6x63 100x15 retention 100x63 1000x2 (partitions x records a batch)
+  summary             the rows of README.md and docs/reference/performance.md (default; under 45 minutes)
+  spread              6x15 100x15 retention 100x63 1000x2 (partitions x records a batch)
 
 rows:
-  6x15 6x63 100x15 retention 100x63 1000x2 small light first-read recover disk
+  6x15 100x15 retention 100x63 1000x2 small light keys consumers backlog recover disk
 
   --quick             small data and short runs, to test the command; the figures mean nothing
   --rounds N          interleaved rounds, of which the table has the median (default 3)
   --minutes N         time limit: a row gets further rounds only while there is time for the first round of all
-                      later rows (default 35 for the summary, otherwise none)
+                      later rows (default 45 for the summary, otherwise none)
   --disk DISK         local, cloud or both (default both); cloud is a model of AWS's gp3 with XFS, which needs root,
                       xfsprogs and 8 GiB of memory. The row recover runs only on the local disk
+  --shards N          the shards of ringlog, which share one core (default 4)
   --target BROKER     ringlog, kafka or both (default both)
   --against FILE      compare with this ringlog instead of Kafka; its column is `other`
   --against-set K=V   a property of that ringlog, e.g. ringlog.io.backend=epoll; without --against, it is the same build
@@ -32,9 +33,10 @@ rows:
   --perf              profile the broker during the measurement, and count its system calls afterwards
   --write             write the summary into docs/reference/performance.md and README.md
 
+For root, the run limits the dirty pages of each disk to 64 MiB, which also slows other programs that write there.
 All figures go to target/compare/compare.md. A ratio is ringlog's figure divided by the other broker's.";
 
-const SUMMARY_TIME_LIMIT: Duration = Duration::from_secs(35 * 60);
+const SUMMARY_TIME_LIMIT: Duration = Duration::from_secs(45 * 60);
 
 #[derive(Debug)]
 pub struct Options {
@@ -45,6 +47,7 @@ pub struct Options {
     /// In the order of their turns. Kafka is warmest on the last one, so that is the disk on which its core is the limit.
     pub disks: Vec<Disk>,
     pub contenders: Vec<Contender>,
+    pub shards: usize,
     /// Properties of every ringlog.
     pub settings: Vec<String>,
     /// Program and further properties of [`Contender::Other`].
@@ -62,7 +65,7 @@ pub struct Options {
 #[derive(Debug, Clone)]
 pub struct Scale {
     pub is_quick: bool,
-    /// The shortest warm-up. A JVM compiles code that runs often: Kafka 4.3.1 became faster for 70 s, sometimes in steps.
+    /// The shortest warm-up. A JVM compiles code that runs often: Kafka became faster for 70 s, sometimes in steps.
     pub warm_min: Duration,
     /// The longest warm-up of a JVM. Each row then warms it further.
     pub warm_max: Duration,
@@ -71,7 +74,7 @@ pub struct Scale {
     pub turn: Duration,
     /// Bytes that the topic of the row `retention` retains.
     pub kept_bytes: u64,
-    /// Bytes that the consumer of a backlog reads.
+    /// Size of the backlog. ringlog's cache and the dirty pages must hold much less.
     pub backlog_bytes: u64,
     pub cloud_disk_mib: usize,
     /// Time of each measurement of `ringlog bench disk`.
@@ -91,7 +94,7 @@ impl Scale {
             turn_warm: Duration::from_secs(1),
             turn: Duration::from_secs(3),
             kept_bytes: 500 << 20,
-            backlog_bytes: 500_000_000,
+            backlog_bytes: 400_000_000,
             cloud_disk_mib: 8 << 10,
             disk_each: Duration::from_millis(500),
             restart_bytes: 500_000_000,
@@ -125,6 +128,7 @@ impl Options {
             time_limit: None,
             disks: vec![Disk::Cloud, Disk::Local],
             contenders: vec![Contender::Ringlog, Contender::Kafka],
+            shards: 4,
             settings: Vec::new(),
             other_binary: None,
             other_settings: Vec::new(),
@@ -148,6 +152,7 @@ impl Options {
                 "help" | "--help" => return Err(USAGE.to_owned()),
                 "--quick" => options.scale = Scale::quick(),
                 "--rounds" => options.rounds = count(argument, &value()?, 100)?,
+                "--shards" => options.shards = count(argument, &value()?, 64)?,
                 "--minutes" => {
                     options.time_limit =
                         Some(Duration::from_secs(60) * count(argument, &value()?, 1000)? as u32)
@@ -281,6 +286,7 @@ mod tests {
             "--disk tape",
             "recover --disk cloud",
             "--minutes 0",
+            "--shards 0",
             "--against old --write",
             "--against old --target kafka",
             "--against-set epoll",

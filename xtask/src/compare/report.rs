@@ -4,7 +4,7 @@ use super::broker::Contender;
 use super::case::Disk;
 use super::figures::{Figure, Figures, legend, number};
 use super::session::Session;
-use super::{chart, place, profile, summary};
+use super::{chart, dirty_limit, kafka, place, profile, summary};
 use crate::shell::{self, Done};
 use std::collections::BTreeMap;
 use std::fs;
@@ -64,13 +64,15 @@ fn head(session: &Session) -> String {
         1 => "one round".to_owned(),
         count => format!("median of {count} rounds"),
     };
-    let kafka = if session.jars.is_some() {
-        ", Kafka 4.3.1"
-    } else {
-        ""
+    let kafka = session.jars.as_deref().and_then(kafka::version);
+    let kafka = kafka.map_or(String::new(), |version| format!(", Kafka {version}"));
+    let shards = session.options.shards;
+    let dirty = match session.dirty_limits.is_empty() {
+        true => "**dirty pages were not limited**".to_owned(),
+        false => format!("at most {} MiB of dirty pages", dirty_limit::BYTES >> 20),
     };
     format!(
-        "`{}`: {rounds} in turns; {}{kafka}; broker on core 0, load on core 1, loopback TCP.{quick}\n\
+        "`{}`: {rounds} in turns; {}, shards: {shards}{kafka}; broker on core 0, load on core 1, loopback TCP; {dirty}.{quick}\n\
          Machine: {cores} cores ({}), {memory}, Linux {}; local disk: {}. {}.{shortened}\n",
         session.options.line,
         session.version,

@@ -6,28 +6,30 @@ use super::stage::Stage;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Row {
     Spread6x15,
-    Spread6x63,
     Spread100x15,
     Retention,
     Spread100x63,
     Spread1000x2,
     Small,
     Light,
-    FirstRead,
+    Keys,
+    Consumers,
+    Backlog,
     Recover,
     Disk,
 }
 
-const NAMES: [(Row, &str); 11] = [
+const NAMES: [(Row, &str); 12] = [
     (Row::Spread6x15, "6x15"),
-    (Row::Spread6x63, "6x63"),
     (Row::Spread100x15, "100x15"),
     (Row::Retention, "retention"),
     (Row::Spread100x63, "100x63"),
     (Row::Spread1000x2, "1000x2"),
     (Row::Small, "small"),
     (Row::Light, "light"),
-    (Row::FirstRead, "first-read"),
+    (Row::Keys, "keys"),
+    (Row::Consumers, "consumers"),
+    (Row::Backlog, "backlog"),
     (Row::Recover, "recover"),
     (Row::Disk, "disk"),
 ];
@@ -63,8 +65,15 @@ impl Row {
         match self {
             Row::Retention => Some(Stage::Retained),
             Row::Spread1000x2 => Some(Stage::Shared),
-            _ => (self <= Row::FirstRead).then_some(Stage::PerTurn),
+            Row::Keys | Row::Consumers | Row::Backlog => Some(Stage::OfWorkload),
+            Row::Recover | Row::Disk => None,
+            _ => Some(Stage::PerTurn),
         }
+    }
+
+    /// Whether the load has a fixed rate, so that its throughput says nothing.
+    pub fn is_paced(self) -> bool {
+        matches!(self, Row::Light | Row::Keys)
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::broker::{Broker, Contender};
 use super::case::{Case, Disk};
+use super::dirty_limit::DirtyLimit;
 use super::figures::{Figures, Mark};
 use super::load::{self, Length, Load, Report};
 use super::options::Options;
@@ -22,12 +23,14 @@ pub struct Session {
     pub jars: Option<PathBuf>,
     pub figures: Figures,
     pub notes: Vec<String>,
+    /// One for each disk, or none without root.
+    pub dirty_limits: Vec<DirtyLimit>,
     pub cloud_disk: Option<CloudDisk>,
     /// Rows whose first round has not begun.
     waiting: Vec<(Disk, Row)>,
     pub round: usize,
-    /// The broker of the current run was not warm yet.
-    pub is_unsteady: bool,
+    /// The figures that the current run adds get these marks.
+    pub marks: Vec<Mark>,
     began: Instant,
     /// The number of rounds that each row has begun.
     pub rounds_begun: BTreeMap<(Disk, Row), usize>,
@@ -44,7 +47,7 @@ impl Session {
             CloudDisk::check().map_err(with_advice)?;
         }
         let has_kafka = options.contenders.contains(&Contender::Kafka);
-        let jars = has_kafka.then(install::kafka).transpose()?;
+        let jars = has_kafka.then(install::newest_kafka).transpose()?;
         let binary = match &options.binary {
             Some(binary) => binary.clone(),
             None => build::release_broker()?,
@@ -53,20 +56,32 @@ impl Session {
         let version = shell::output(shell::program(&binary).arg("--version"))?;
         remove_leftovers(&options.data_dir);
         let cloud_disk = has_cloud.then(|| CloudDisk::mount(&options.data_dir, options.scale.cloud_disk_mib));
-        Ok(Session {
+        let mut session = Session {
             options,
             binary,
             jars,
             figures: Figures::default(),
             notes: Vec::new(),
+            dirty_limits: Vec::new(),
             cloud_disk: cloud_disk.transpose().map_err(with_advice)?,
             waiting,
             round: 0,
-            is_unsteady: false,
+            marks: Vec::new(),
             began,
             rounds_begun: BTreeMap::new(),
             version: version.trim().to_owned(),
-        })
+        };
+        let disks = session.options.disks.iter();
+        match disks.map(|disk| DirtyLimit::set(&session.place(*disk))).collect() {
+            Ok(limits) => session.dirty_limits = limits,
+            Err(why) if session.options.write => {
+                return Err(format!("--write needs a limit of dirty pages: {why}"));
+            }
+            Err(why) => eprintln!(
+                "Turns without fsync will measure the page cache, because dirty pages cannot be limited: {why}"
+            ),
+        }
+        Ok(session)
     }
 
     pub fn run(mut self) -> Done {
@@ -138,11 +153,11 @@ impl Session {
         let reserved = self.waiting.iter().map(|&(later_disk, later_row)| {
             let comes_first = (disk, later_disk) == (Disk::Cloud, Disk::Local) && later_row.stage().is_some();
             let count = if comes_first { self.options.rounds } else { 1 };
-            estimate::rounds(&self.options, later_disk, later_row, count)
+            estimate::rounds(&self.options, later_row, count)
         });
         let needed = match round {
             0 => Duration::ZERO,
-            _ => estimate::round(&self.options, disk, row) + reserved.sum(),
+            _ => estimate::round(&self.options, row) + reserved.sum(),
         };
         if self
             .options
@@ -198,26 +213,15 @@ impl Run<'_> {
         let case = self.case;
         eprintln!("   {what}: {} {unit}", super::figures::number(value));
         session.figures.add(case, what, unit, self.contender, value);
-        if session.is_unsteady {
-            session
-                .figures
-                .mark(case, what, unit, self.contender, Mark::Unsteady);
-        }
-    }
-
-    /// Marks a line whose load used its whole core.
-    pub fn mark(&self, session: &mut Session, what: &str, unit: &'static str, report: &Report) {
-        if report.is_load_saturated() {
-            session
-                .figures
-                .mark(self.case, what, unit, self.contender, Mark::Saturated);
+        for mark in &session.marks {
+            session.figures.mark(case, what, unit, self.contender, *mark);
         }
     }
 
     /// Adds the processor time that the host withheld since `began`. A machine that gets less than it wants stands still for milliseconds,
     /// which then are the highest latencies.
     fn add_withheld(&self, session: &mut Session, began: (Instant, f64)) {
-        session.is_unsteady = false;
+        session.marks.clear();
         let withheld = machine::withheld_seconds() - began.1;
         let share = 100.0 * withheld / began.0.elapsed().as_secs_f64();
         self.add(

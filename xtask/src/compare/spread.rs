@@ -18,11 +18,9 @@ impl Spread {
     pub fn of(row: Row) -> Option<Spread> {
         let (partitions, batch_records, request_batches, connections) = match row {
             Row::Spread6x15 => (6, 15, 1, 2),
-            Row::Spread6x63 => (6, 63, 1, 2),
             Row::Spread100x15 | Row::Retention => (100, 15, 12, 4),
             Row::Spread100x63 => (100, 63, 4, 4),
             Row::Spread1000x2 => (1000, 2, 100, 4),
-            Row::FirstRead => (6, 63, 1, 6),
             _ => return None,
         };
         Some(Spread {

@@ -1,4 +1,4 @@
-//! A stage is the topic on which the brokers take the turns of a row. It has the name of the row.
+//! A stage is the topic on which the brokers take the turns of a row.
 
 use super::broker::Broker;
 use super::case::{Case, Durability};
@@ -30,6 +30,16 @@ pub enum Stage {
     Shared,
     /// All turns share a topic whose retention deletes as much as producers write.
     Retained,
+    /// Each run of a workload file creates and deletes a topic of its own.
+    OfWorkload,
+}
+
+/// The name of a row's topic, or the prefix of a workload's.
+pub fn topic(row: Row) -> &'static str {
+    match row.stage() {
+        Some(Stage::OfWorkload) => "ringlog-bench",
+        _ => row.name(),
+    }
 }
 
 /// Comes before the first turn of a row.
@@ -37,15 +47,17 @@ pub fn prepare(session: &Session, broker: &Broker<'_>, row: Row) -> Done {
     match row.stage() {
         Some(Stage::Shared) => create(session, broker, row.name(), partitions(session, row), &[]),
         Some(Stage::Retained) => fill(session, broker, row.name(), partitions(session, row)),
-        Some(Stage::PerTurn) | None => Ok(()),
+        Some(Stage::PerTurn | Stage::OfWorkload) | None => Ok(()),
     }
 }
 
 /// Gives the topic its durability, and checks that it is on the disk of the case.
 pub fn begin_turn(session: &Session, broker: &Broker<'_>, case: Case, durability: Durability) -> Done {
     let (topic, config) = (case.row.name(), durability.topic_config(broker.home().contender));
-    if case.row.stage() == Some(Stage::PerTurn) {
-        create(session, broker, topic, partitions(session, case.row), &[config])?;
+    match case.row.stage() {
+        Some(Stage::OfWorkload) => return Ok(()),
+        Some(Stage::PerTurn) => create(session, broker, topic, partitions(session, case.row), &[config])?,
+        _ => {}
     }
     broker.command(session, &["config", "set", "--topic", topic, config])?;
     let folder = broker.home().path_on(case.disk);
@@ -65,14 +77,14 @@ pub fn begin_turn(session: &Session, broker: &Broker<'_>, case: Case, durability
 /// Call it also after a failed turn.
 pub fn end_turn(session: &Session, broker: &Broker<'_>, row: Row) -> Done {
     match row.stage() {
-        Some(Stage::PerTurn) => remove(session, broker, row.name()),
+        Some(Stage::PerTurn | Stage::OfWorkload) => finish(session, broker, row),
         _ => Ok(()),
     }
 }
 
 /// Comes after the last turn of a row.
 pub fn finish(session: &Session, broker: &Broker<'_>, row: Row) -> Done {
-    remove(session, broker, row.name())
+    remove(session, broker, topic(row))
 }
 
 fn partitions(session: &Session, row: Row) -> u32 {
@@ -159,7 +171,7 @@ pub fn remove(session: &Session, broker: &Broker<'_>, topic: &str) -> Done {
     })
 }
 
-fn segments(broker: &Broker<'_>, topic: &str) -> Vec<PathBuf> {
+pub fn segments(broker: &Broker<'_>, topic: &str) -> Vec<PathBuf> {
     let entries = |folder: &Path| fs::read_dir(folder).into_iter().flatten().flatten();
     let prefix = format!("{topic}-");
     let partitions = broker.home().paths().flat_map(|path| entries(&path.join("data")));

@@ -13,6 +13,9 @@ pub const COLUMNS: [(&str, Option<Durability>); 3] = [
     ("defaults", None),
 ];
 
+/// Up to this factor, the noise of the machine can explain a lead.
+const DRAW_MAX: f64 = 1.25;
+
 /// One figure of one load.
 pub struct Line<'a> {
     row: Row,
@@ -31,10 +34,8 @@ pub struct Cell<'a> {
 /// The tables of the document.
 pub fn tables(figures: &Figures, rival: Contender) -> String {
     let of_units = |units: &[&str]| Vec::from_iter(units.iter().flat_map(|unit| lines(figures, rival, unit)));
-    let mut throughput = of_units(&[RATE]);
-    throughput.retain(|line| line.row != Row::Light);
     let parts = [
-        ("**Throughput.** ringlog is better above 1.", throughput),
+        ("**Throughput.** ringlog is better above 1.", of_units(&[RATE])),
         (
             "**Latency and start.** ringlog is better below 1.",
             of_units(&[P99, TIME]),
@@ -48,14 +49,10 @@ pub fn tables(figures: &Figures, rival: Contender) -> String {
     out + &disks(figures) + &legend_of(parts.iter().flat_map(|(_, lines)| lines))
 }
 
-/// The table of the README: the range of the producers' ratios at each durability, and the number of cases that Kafka wins.
+/// The table of the README: the range of the throughput's ratios at each durability, and the number of cases that each broker wins.
 pub fn short_table(figures: &Figures) -> String {
-    let [rates, latencies] = [RATE, P99].map(|unit| {
-        let mut lines = lines(figures, Contender::Kafka, unit);
-        lines.retain(|line| !matches!(line.row, Row::Light | Row::FirstRead));
-        lines
-    });
-    let mut out = "| durability | throughput, local disk | throughput, cloud disk | Kafka has more throughput in | Kafka has a lower p99 in |\n\
+    let [rates, latencies] = [RATE, P99].map(|unit| lines(figures, Contender::Kafka, unit));
+    let mut out = "| durability | throughput, local disk | throughput, cloud disk | throughput: won, drawn, lost | p99: won, drawn, lost |\n\
                    |---|---|---|---|---|\n"
         .to_owned();
     for (index, (column, _)) in COLUMNS.iter().enumerate() {
@@ -63,15 +60,17 @@ pub fn short_table(figures: &Figures) -> String {
             [index, index + COLUMNS.len()]
                 .map(|panel| Vec::from_iter(lines.iter().filter_map(|line| line.cells[panel].ratio())))
         };
-        let cases = |lines: &[Line<'_>], is_lost: fn(&&f64) -> bool| {
-            let all = of_disks(lines).concat();
-            format!("{} of {} cases", all.iter().filter(is_lost).count(), all.len())
+        let cases = |lines: &[Line<'_>], lead: fn(f64) -> f64| {
+            let leads = Vec::from_iter(of_disks(lines).concat().into_iter().map(lead));
+            let won = leads.iter().filter(|lead| **lead > DRAW_MAX).count();
+            let lost = leads.iter().filter(|lead| lead.recip() > DRAW_MAX).count();
+            format!("{won}, {}, {lost}", leads.len() - won - lost)
         };
         out += &format!(
             "| {column} | {} | {} | {} |\n",
             of_disks(&rates).map(range).join(" | "),
-            cases(&rates, |ratio| **ratio < 1.0),
-            cases(&latencies, |ratio| **ratio > 1.0)
+            cases(&rates, |ratio| ratio),
+            cases(&latencies, f64::recip)
         );
     }
     out
@@ -92,9 +91,8 @@ pub fn headlines(figures: &Figures, rival: Contender) -> Vec<Line<'_>> {
     let highest = |line: &Line<'_>| line.cells.iter().filter_map(Cell::ratio).fold(0.0, f64::max);
     let mut latencies = lines(figures, rival, P99);
     let worst = latencies.iter().map(highest).fold(0.0, f64::max);
-    latencies.retain(|line| line.row == Row::Light || highest(line) == worst);
+    latencies.retain(|line| line.row.is_paced() || highest(line) == worst);
     let mut shown = lines(figures, rival, RATE);
-    shown.retain(|line| line.row != Row::Light); // its rate is fixed
     shown.extend(latencies);
     shown.extend(lines(figures, rival, TIME));
     shown
@@ -253,13 +251,13 @@ mod tests {
     }
 
     #[test]
-    fn the_readme_counts_the_producer_loads_that_kafka_wins() {
+    fn the_readme_counts_a_small_lead_as_a_draw() {
         let mut figures = Figures::default();
         for (row, ours) in [
             (Row::Small, 5.9),
             (Row::Retention, 40.0),
             (Row::Spread6x15, 20.0),
-            (Row::FirstRead, 90.0),
+            (Row::Backlog, 12.0),
         ] {
             for unit in [RATE, P99] {
                 add(&mut figures, row, unit, Durability::Fsync, [ours, 10.0]);
@@ -267,7 +265,7 @@ mod tests {
         }
         assert_eq!(
             short_table(&figures).lines().nth(3),
-            Some("| both fsync | - | 0.5 to 4.0 × Kafka | 1 of 3 cases | 2 of 3 cases |")
+            Some("| both fsync | - | 0.5 to 4.0 × Kafka | 2, 1, 1 | 1, 1, 2 |")
         );
     }
 

@@ -2,12 +2,12 @@
 
 use super::broker::{Broker, Contender};
 use super::case::Durability;
-use super::figures::{CPU, MEMORY, P99, RATE, WRITTEN};
+use super::figures::{CPU, MEMORY, Mark, P99, RATE, WRITTEN};
 use super::load::{Load, Report};
 use super::row::Row;
 use super::session::{Run, Session};
 use super::spread::Spread;
-use super::{backlog, machine, process, warm_up};
+use super::{backlog, machine, process, stage, warm_up};
 use crate::shell::Done;
 use std::time::{Duration, Instant};
 
@@ -16,18 +16,21 @@ const COMPILER_SHARE_MAX: f64 = 0.05;
 /// Time for the writes that a broker begins after its last answer.
 const LAST_WRITES: Duration = Duration::from_millis(300);
 
-pub fn measure(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>) -> Done {
-    let row = run.case.row;
-    let reads_backlog = row == Row::FirstRead;
-    if session.round == 0 && run.contender == Contender::Kafka && !reads_backlog {
-        warm_up::for_row(session, broker, row)?;
+pub fn measure(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, durability: Durability) -> Done {
+    let (row, mut load) = (run.case.row, load(run.case.row)?);
+    if row.stage() == Some(stage::Stage::OfWorkload) {
+        load = load.topic_config(durability.topic_config(run.contender));
+    }
+    if session.round == 0 && run.contender == Contender::Kafka && row != Row::Backlog {
+        warm_up::for_row(session, broker, row, &load)?;
+        machine::sync(run.place)?;
     }
     let compiler = Compiler::watch(broker);
-    match reads_backlog {
-        true => backlog::measure(run, session, broker)?,
-        false => bench(run, session, broker)?,
+    match row {
+        Row::Backlog => backlog::measure(run, session, broker, load)?,
+        _ => bench(run, session, broker, &load)?,
     }
-    session.is_unsteady = false;
+    session.marks.clear();
     match run.contender.is_ringlog() {
         true => run.add(
             session,
@@ -45,25 +48,18 @@ pub fn measure(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>) -> Don
     Ok(())
 }
 
-fn bench(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>) -> Done {
+fn bench(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, load: &Load) -> Done {
     let (row, scale) = (run.case.row, &session.options.scale);
     // Some file systems have no device with counters.
     let written_before = machine::bytes_written(run.place).ok();
     let compiler = Compiler::watch(broker);
-    let report = run.timed(
-        session,
-        broker,
-        &load(row)?,
-        row.name(),
-        scale.turn_warm,
-        scale.turn,
-    )?;
-    session.is_unsteady = compiler.is_busy();
+    let report = run.timed(session, broker, load, row.name(), scale.turn_warm, scale.turn)?;
+    session.marks = marks(row, &compiler, &report);
     add_report(run, session, &report)?;
-    session.is_unsteady = false;
-    // Without fsync, the count would have to wait for the write-back. --perf runs the load twice.
+    session.marks.clear();
+    // Without fsync, the count would have to wait for the write-back. --perf runs the load twice. A workload deletes its topic first.
     let is_counted =
-        run.case.durability == Some(Durability::Fsync) && row != Row::Light && !session.options.perf;
+        run.case.durability == Some(Durability::Fsync) && row < Row::Light && !session.options.perf;
     if let (true, Some(before), Ok(warmup_bytes)) =
         (is_counted, written_before, report.number("warmup_bytes"))
     {
@@ -80,7 +76,6 @@ fn bench(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>) -> Done {
     Ok(())
 }
 
-/// The load that writes the records of a row.
 pub fn load(row: Row) -> Done<Load> {
     match (row, Spread::of(row)) {
         (Row::Small, _) => Ok(Load::new(
@@ -90,6 +85,10 @@ pub fn load(row: Row) -> Done<Load> {
         (Row::Light, _) => Ok(Load::new(
             "latency --rate 2000 --record-bytes 1024 --coalesce 15 --in-flight 5 --acks all",
         )),
+        (Row::Keys, _) => Ok(Load::workload("keys")),
+        // A turn is too short for the search, and this is beyond any broker on one core.
+        (Row::Consumers, _) => Ok(Load::workload("highest-rate").with("--set producerRate=10000000")),
+        (Row::Backlog, _) => Ok(Load::workload("backlog")),
         (_, Some(spread)) => Ok(spread.load()),
         (_, None) => Err(format!("{} has no load of `ringlog bench`", row.name())),
     }
@@ -102,23 +101,43 @@ pub fn title(row: Row) -> String {
         Row::Retention => format!("{spread}, retention at work"),
         Row::Small => "256 producers of single records".to_owned(),
         Row::Light => "2,000 records/s from producer to consumer".to_owned(),
-        Row::FirstRead => "the first consumer reads what was just written".to_owned(),
+        Row::Keys => "20,000 keyed records/s from producers to two groups".to_owned(),
+        Row::Consumers => "producers and a consumer group at full speed".to_owned(),
+        Row::Backlog => "a backlog is read beside 50,000 records/s".to_owned(),
         _ => spread,
     }
 }
 
-pub fn add_report(run: &Run<'_>, session: &mut Session, report: &Report) -> Done {
-    let name = title(run.case.row);
+fn add_report(run: &Run<'_>, session: &mut Session, report: &Report) -> Done {
+    let (row, name) = (run.case.row, title(run.case.row));
     let mut add = |unit, value| run.add(session, &name, unit, value);
-    add(RATE, report.number("mb_per_s")?);
-    add("records/s", report.number("records_per_s")?);
+    let of = if report.number("consumers/records").is_ok() {
+        "consumers/"
+    } else {
+        ""
+    };
+    if !row.is_paced() {
+        add(RATE, report.number(&format!("{of}mb_per_s"))?);
+    }
+    add("records/s", report.number(&format!("{of}records_per_s"))?);
     add(CPU, report.cpu_seconds_per_gb()?);
-    add("p50 ms", report.milliseconds("p50_us")?);
-    add(P99, report.milliseconds("p99_us")?);
-    add("p99.9 ms", report.milliseconds("p999_us")?);
+    // Its latencies are those of the load's own queue.
+    if row != Row::Consumers {
+        for (unit, key) in [("p50 ms", "p50_us"), (P99, "p99_us"), ("p99.9 ms", "p999_us")] {
+            add(unit, report.milliseconds(&format!("{of}{key}"))?);
+        }
+    }
     add("load's core busy %", report.load_busy() * 100.0);
-    run.mark(session, &name, RATE, report);
     Ok(())
+}
+
+pub fn marks(row: Row, compiler: &Compiler, report: &Report) -> Vec<Mark> {
+    let applies = |mark: &Mark| match mark {
+        Mark::Saturated => report.is_load_saturated(),
+        Mark::Unsteady => compiler.is_busy(),
+        Mark::Overloaded => row != Row::Consumers && report.has_any("unsent"),
+    };
+    Mark::ALL.into_iter().filter(applies).collect()
 }
 
 /// Watches the JIT compiler of a JVM. Its work shows whether the JVM is warm, whatever the speed of the machine is.

@@ -66,7 +66,7 @@ fn home(session: &Session, contender: Contender, disk: Disk) -> Done<Home> {
         Contender::Kafka => Home::of_kafka_on_all_disks(session)?,
         _ => Home::make(session, contender, &session.place(disk))?,
     };
-    home.with_prompt_retention()
+    home.for_turns()
 }
 
 fn start<'home>(session: &Session, home: &'home Home) -> Done<Broker<'home>> {
@@ -163,7 +163,7 @@ impl Turns<'_, '_> {
             .partition(|broker| broker.home().contender == run.contender);
         let broker = own.first().ok_or("the broker was not started")?;
         let measured = stage::begin_turn(session, broker, run.case, durability)
-            .and_then(|()| self.measure(run, session, broker, &waiting));
+            .and_then(|()| self.measure(run, session, broker, &waiting, durability));
         measured.and(stage::end_turn(session, broker, run.case.row))
     }
 
@@ -173,6 +173,7 @@ impl Turns<'_, '_> {
         session: &mut Session,
         broker: &Broker<'_>,
         waiting: &[&Broker<'_>],
+        durability: Durability,
     ) -> Done {
         // No turn may pay for the write-back of an earlier one.
         machine::sync(self.place)?;
@@ -183,7 +184,7 @@ impl Turns<'_, '_> {
             seconds.sum::<f64>()
         };
         let (began, before) = (Instant::now(), waiting_seconds());
-        turn::measure(run, session, broker)?;
+        turn::measure(run, session, broker, durability)?;
         if !waiting.is_empty() {
             let share = (waiting_seconds() - before) / began.elapsed().as_secs_f64();
             run.add(

@@ -47,10 +47,10 @@ pub fn run(session: &Session, broker: &Broker<'_>) -> Done {
 }
 
 /// A new load makes a JVM compile further code, and compile some again.
-pub fn for_row(session: &Session, broker: &Broker<'_>, row: Row) -> Done {
+pub fn for_row(session: &Session, broker: &Broker<'_>, row: Row, load: &Load) -> Done {
     for _ in 0..ROW_WINDOWS_MAX {
         let compiler = Compiler::watch(broker);
-        turn::load(row)?.run(session, broker, row.name(), window(session))?;
+        load.run(session, broker, row.name(), window(session))?;
         if !compiler.is_busy() || session.options.scale.is_quick {
             break;
         }
@@ -68,11 +68,17 @@ fn cycle(session: &Session, broker: &Broker<'_>, durability: Durability) -> Done
         Row::Spread1000x2,
         Row::Small,
         Row::Light,
+        Row::Keys,
+        Row::Backlog,
     ] {
-        turn::load(row)?.run(session, broker, TOPIC, window(session))?;
+        let load = match row {
+            Row::Backlog => turn::load(row)?.with("--set consumerBacklogSizeGB=0.02"),
+            _ => turn::load(row)?,
+        };
+        let load = configs.iter().copied().fold(load, Load::topic_config);
+        load.run(session, broker, TOPIC, window(session))?;
     }
-    let consumer = Load::new("consume --connections 2 --again");
-    consumer.run(session, broker, TOPIC, window(session)).map(drop)
+    Ok(())
 }
 
 fn window(session: &Session) -> Length {

@@ -37,9 +37,9 @@ pub fn require(names: &[&str]) -> Done {
     }
 }
 
-/// Installs Kafka's broker and tools, and returns the folder of their jars.
-pub fn kafka() -> Done<PathBuf> {
-    require(&["kafka"]).map(|()| java::tools_folder())
+/// Installs the newest Kafka broker, and returns the folder of its jars.
+pub fn newest_kafka() -> Done<PathBuf> {
+    require(&["java/kafka-4.4"]).map(|()| shell::cache().join("java/kafka-4.4"))
 }
 
 /// Installs Python with the clients of the tests, and returns its interpreter.
