@@ -52,7 +52,7 @@ pub fn prefix(run: &Run) -> String {
 }
 
 impl Clients {
-    /// `created` gets the names of the topics, also if a later step fails.
+    /// `created` gets the names of the topics, also if their creation is interrupted.
     pub async fn connect(
         flags: &RunWorkload,
         cluster: &Cluster,
@@ -64,10 +64,14 @@ impl Clients {
         let (created, finder) = (RefCell::new(created), Leaders::finder(cluster));
         let create = async |number: usize| {
             let name = format!("{}{number}", prefix(run));
-            cluster
-                .create_topic(flags.creation.topic(&name, workload.partitions as i32))
-                .await?;
+            // Ctrl-C or another topic's failure may end the wait for a creation that succeeds.
             created.borrow_mut().push(name.clone());
+            let creation = cluster.create_topic(flags.creation.topic(&name, workload.partitions as i32));
+            creation.await.inspect_err(|error| {
+                created
+                    .borrow_mut()
+                    .retain(|other| *other != name || error.code().is_none());
+            })?;
             served_topic(cluster, &name).await
         };
         let first_topic = create(0).await?;

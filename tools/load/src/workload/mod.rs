@@ -20,6 +20,7 @@ use client::Cluster;
 use futures_util::future::{Either, select};
 use futures_util::{StreamExt, stream};
 use serde_json::json;
+use types::ErrorCode;
 
 use crate::consumer::Arrivals;
 use crate::figures::Figures;
@@ -238,11 +239,14 @@ impl RunWorkload {
     async fn clean_up(&self, cluster: &Cluster, run: &Run, topics: &[String]) {
         let mut left = topics.len();
         let deleting = async {
-            let deletions = topics
-                .iter()
-                .map(|topic| reactor::timeout(run.timeout, cluster.delete_topic(topic)));
+            let deletions = topics.iter().map(async |topic| {
+                match reactor::timeout(run.timeout, cluster.delete_topic(topic)).await {
+                    Ok(Err(error)) => error.code() == Some(ErrorCode::UnknownTopicOrPartition),
+                    deleted => deleted.is_ok(),
+                }
+            });
             let mut deletions = stream::iter(deletions).buffer_unordered(AT_ONCE);
-            while !self.keep_topics && matches!(deletions.next().await, Some(Ok(Ok(())))) {
+            while !self.keep_topics && deletions.next().await == Some(true) {
                 left -= 1;
             }
         };

@@ -60,7 +60,7 @@ pub async fn build_and_drain(
     progress.note("the backlog has its size, and the consumers continue");
     pause.set(false);
     let caught_up = workload.rate * run.subscriptions as f64 * CAUGHT_UP_S;
-    let rest = (records as f64 * (1.0 - workload.drain_ratio)).max(caught_up) as u64;
+    let rest = (arrivals.backlog() as f64 * (1.0 - workload.drain_ratio)).max(caught_up) as u64;
     times.drained_s = lasted_until(&|backlog| backlog <= rest).await;
     progress.note("the backlog is drained");
     run.end_at(reactor::now() + workload.length);

@@ -62,8 +62,8 @@ impl Subscription {
 
     /// Is the member with this number until the task is aborted. A failure ends the run.
     pub async fn take_part(self: Rc<Self>, number: usize) {
-        // A join holds up its connection until the other members have joined, too.
-        let cluster = self.leaders.cluster.beside(self.run.timeout);
+        // A join holds up its connection until the other members have joined, too. A coordinator that hangs leaves time for a retry.
+        let cluster = self.leaders.cluster.beside(self.run.answer_timeout());
         let membership = Membership::new(MembershipConfig {
             group: self.group.clone(),
             topics: vec![self.leaders.name.clone()],
@@ -88,7 +88,7 @@ impl Subscription {
         membership: &Membership,
         number: usize,
     ) -> Result<(), CliError> {
-        let assignment = membership.join(cluster).await?;
+        let assignment = client::retry(self.run.timeout, async || membership.join(cluster).await).await?;
         let partitions = assignment.partitions.values().flatten();
         let places = partitions.filter_map(|partition| self.places.get(usize::try_from(*partition).ok()?));
         let places: Vec<_> = places.cloned().collect();
@@ -131,7 +131,10 @@ impl Subscription {
                 let offset =
                     |place: &Rc<Place>| ((self.leaders.name.clone(), place.partition), place.offset.get());
                 let offsets: BTreeMap<_, _> = places.iter().map(offset).collect();
-                membership.commit(cluster, &offsets).await?
+                client::retry(self.run.timeout, async || {
+                    membership.commit(cluster, &offsets).await
+                })
+                .await?
             };
             if !stays {
                 return Ok(());
