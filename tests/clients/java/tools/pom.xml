@@ -1,5 +1,5 @@
-<!-- Kafka's console tools, and the broker itself: `cargo xtask compare` measures against it, and
-     RINGLOG_TEST_TARGET=kafka runs every suite against it, which is how their expectations were found. -->
+<!-- Kafka's console tools, and the broker itself: RINGLOG_TEST_TARGET=kafka runs every suite against it,
+     which is how their expectations were found. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>ringlog</groupId>
