@@ -16,7 +16,7 @@ pub fn measure(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, load: 
     let (scale, topic) = (session.options.scale.clone(), stage::topic(run.case.row));
     let gib = scale.backlog_bytes as f64 / f64::from(1 << 30);
     let load = load.with(&format!(
-        "--set consumerBacklogSizeGB={gib} --set backlogDrainRatio=0 --interval 0.05"
+        "--set consumerBacklogSizeGB={gib} --set backlogDrainRatio=0"
     ));
     let (compiler, read_before) = (turn::Compiler::watch(broker), process::bytes_read(broker.pid())?);
     let running = load.begin(
@@ -35,15 +35,20 @@ pub fn measure(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, load: 
     let from_disk = process::bytes_read(broker.pid())?.saturating_sub(read_before);
     let returned_s = scale.turn_warm.as_secs_f64() + report.number("backlog/built_s")?;
     let reading = returned_s..=returned_s + scale.turn.as_secs_f64();
-    let rate = read_rate(
-        &report.series("consumers")?,
-        reading,
-        scale.backlog_bytes as f64 / 1e6,
-    );
-    session.marks = turn::marks(run.case.row, &compiler, &report);
+    let read = report.series("/consumers", "mb_per_s")?;
+    let rate = read.rate(&reading, scale.backlog_bytes as f64 / 1e6);
+    // A broker could read faster by starving the producers.
+    let records_per_s = report.series("", "records_per_s")?.rate(&reading, f64::INFINITY);
+    session.marks = turn::marks(&compiler, &report, Some(records_per_s));
     let name = turn::title(run.case.row);
     run.add(session, &name, RATE, rate);
     run.add(session, &name, P99, report.milliseconds("p99_us")?);
+    run.add(
+        session,
+        &name,
+        "records/s of the producers meanwhile",
+        records_per_s,
+    );
     let per_byte = from_disk as f64 / scale.backlog_bytes as f64;
     run.add(
         session,
@@ -63,30 +68,4 @@ fn size_bytes(segments: &[PathBuf]) -> u64 {
 fn evict(segments: &[PathBuf]) -> Done {
     let script = r#"for file; do dd if="$file" iflag=nocache count=0 status=none || exit; done"#;
     shell::output(shell::program("sh").args(["-c", script, "sh"]).args(segments)).map(drop)
-}
-
-/// The MB/s in these seconds, until the backlog is read. `series` has the end and the MB/s of each interval.
-fn read_rate(series: &[(f64, f64)], seconds: std::ops::RangeInclusive<f64>, backlog_mb: f64) -> f64 {
-    let (mut read_mb, mut until) = (0.0, *seconds.end());
-    for ((from, _), (to, rate)) in series.iter().zip(series.iter().skip(1)) {
-        if seconds.contains(to) && read_mb < backlog_mb {
-            (read_mb, until) = (read_mb + rate * (to - from), *to);
-        }
-    }
-    read_mb / (until - seconds.start())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Reads after the producers' end would flatter a slow broker, and the time after the catch-up would understate a fast one.
-    #[test]
-    fn only_the_reading_of_the_backlog_beside_the_producers_counts() {
-        let series = |rates: [f64; 6]| Vec::from_iter((1..).map(f64::from).zip(rates));
-        let slow = series([50.0, 0.0, 30.0, 40.0, 50.0, 130.0]);
-        assert_eq!(read_rate(&slow, 2.0..=5.0, 400.0), 40.0);
-        let fast = series([50.0, 0.0, 500.0, 50.0, 50.0, 50.0]);
-        assert_eq!(read_rate(&fast, 2.0..=5.0, 400.0), 500.0);
-    }
 }

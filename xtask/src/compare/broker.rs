@@ -20,7 +20,7 @@ pub const BROKER_CORE: &str = "0";
 pub const LOAD_CORE: &str = "1";
 /// Shards for cores that the machine lacks are not pinned, and so share the core of their process.
 const FIRST_ABSENT_CORE: usize = 900;
-/// The cache is full during a turn, as under a lasting load, and cannot hold the backlog. A shard with less than 32 MiB copies more.
+/// The cache is full during a turn, as under a lasting load. A shard with less than 32 MiB copies more.
 pub const CACHE_BYTES_PER_SHARD: usize = 32 << 20;
 
 /// The server that a run measures.

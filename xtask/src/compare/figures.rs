@@ -39,7 +39,7 @@ impl Mark {
             Mark::Saturated => "The load used its whole core: the broker may be faster.",
             Mark::Unsteady => "The broker was still warming up: it may become faster.",
             Mark::Overloaded => {
-                "The broker did not keep the rate of the producers: the latency is that of their queue."
+                "The broker did not keep the rate of the producers. Their latency is that of a queue, and readers had less competition."
             }
         }
     }

@@ -1,6 +1,7 @@
 //! Runs `ringlog bench` on core 1 and reads its report.
 
 use super::broker::{Broker, LOAD_CORE, pinned};
+use super::series::{self, Series};
 use super::session::Session;
 use crate::shell::{self, Done};
 use serde_json::Value;
@@ -43,7 +44,7 @@ impl Load {
 
     /// Runs a file of `benches/workloads`.
     pub fn workload(name: &str) -> Load {
-        Load::new(&format!("run benches/workloads/{name}.yaml"))
+        Load::new(&format!("run benches/workloads/{name}.yaml")).with(series::FINE)
     }
 
     pub fn with(mut self, arguments: &str) -> Load {
@@ -186,7 +187,8 @@ impl Running {
         let json = json.ok_or_else(|| format!("{}: no JSON in {text}", self.line))?;
         let json = serde_json::from_str(json).map_err(|why| format!("{json}: {why}"))?;
         let report = Report { json };
-        if report.has_any("errors") {
+        let has_errors = |key: &&str| report.number(key).is_ok_and(|count| count > 0.0);
+        if ["errors", "consumers/errors"].iter().any(has_errors) {
             return Err(format!("{}: {}", self.line, said.trim()));
         }
         Ok(report)
@@ -206,19 +208,16 @@ impl Report {
         number.ok_or_else(|| format!("no {key} in {}", self.json))
     }
 
-    /// Whether this count is above 0 for the producers or the consumers.
-    pub fn has_any(&self, key: &str) -> bool {
-        let keys = [key.to_owned(), format!("consumers/{key}")];
-        keys.iter()
-            .any(|key| self.number(key).is_ok_and(|count| count > 0.0))
+    /// `of` is the path of the figures: empty for the producers.
+    pub fn series(&self, of: &str, key: &str) -> Done<Series> {
+        let series = self.json.pointer(of).and_then(|figures| Series::of(figures, key));
+        series.ok_or_else(|| format!("no {of}/series in {}", self.json))
     }
 
-    /// The end of each interval in seconds, and its MB/s.
-    pub fn series(&self, of: &str) -> Done<Vec<(f64, f64)>> {
-        let point = |point: &Value| point["end_s"].as_f64().zip(point["mb_per_s"].as_f64());
-        let points = self.json[of]["series"].as_array();
-        let series = points.and_then(|points| points.iter().map(point).collect());
-        series.ok_or_else(|| format!("no series of {of} in {}", self.json))
+    /// The records per second that the producers were asked for.
+    pub fn due_rate(&self) -> Option<f64> {
+        let keys = ["settings/workload/producerRate", "settings/rate"];
+        keys.iter().find_map(|key| self.number(key).ok())
     }
 
     pub fn milliseconds(&self, key: &str) -> Done<f64> {
@@ -294,7 +293,7 @@ mod tests {
     /// The keys that `ringlog bench --json` prints.
     #[test]
     fn a_report_is_read() {
-        let json = r#"{"bytes": 2e9, "records": 1000, "p99_us": 1500.0, "errors": 0, "consumers": {"unsent": 3}, "usage": {"load_s": 1, "watched_s": 3.0, "cores_busy": [0.5, 0.98]}}"#;
+        let json = r#"{"bytes": 2e9, "records": 1000, "p99_us": 1500.0, "settings": {"rate": 3}, "usage": {"load_s": 1, "watched_s": 3.0, "cores_busy": [0.5, 0.98]}}"#;
         let report = Report {
             json: serde_json::from_str(json).expect("JSON"),
         };
@@ -302,6 +301,6 @@ mod tests {
         assert_eq!(report.cpu_seconds_per_gb(), Ok(1.5));
         assert!(report.is_load_saturated());
         assert!(report.number("p50_us").is_err());
-        assert!(report.has_any("unsent") && !report.has_any("errors"));
+        assert_eq!(report.due_rate(), Some(3.0));
     }
 }

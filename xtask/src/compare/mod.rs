@@ -7,7 +7,7 @@
 //!
 //! [`options`] is the command line, [`row`] lists the measurements, and a [`case`] is a row on one disk at one durability. [`estimate`]
 //! adds up their durations, and [`session`] is what they share. [`place`] creates data directories, [`broker`] and [`kafka`] start brokers
-//! there, [`load`] runs the load.
+//! there, [`load`] runs the load, and [`series`] reads its intervals.
 //!
 //! Most rows share their brokers, which [`turns`] starts and [`warm_up`] warms. A [`stage`] is the topic of a row, and a [`turn`] is one
 //! measurement on it, with the loads of [`spread`] and [`backlog`]. [`restart`] starts its own brokers. [`machine`] and [`process`] read
@@ -32,6 +32,7 @@ mod profile;
 mod report;
 mod restart;
 mod row;
+mod series;
 mod session;
 mod spread;
 mod stage;

@@ -1,6 +1,6 @@
 //! The command line of `compare`.
 
-use super::broker::Contender;
+use super::broker::{CACHE_BYTES_PER_SHARD, Contender};
 use super::case::Disk;
 use super::row::Row;
 use crate::shell::Done;
@@ -201,6 +201,10 @@ impl Options {
         }
         if self.rounds == 0 {
             self.rounds = if self.scale.is_quick { 1 } else { 3 };
+        }
+        if !self.scale.is_quick {
+            let cache_bytes = (self.shards * CACHE_BYTES_PER_SHARD) as u64;
+            self.scale.backlog_bytes = self.scale.backlog_bytes.max(3 * cache_bytes);
         }
         if self.other_binary.is_some() || !self.other_settings.is_empty() {
             if self.contenders.len() == 1 {

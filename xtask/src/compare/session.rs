@@ -71,7 +71,12 @@ impl Session {
             rounds_begun: BTreeMap::new(),
             version: version.trim().to_owned(),
         };
-        let disks = session.options.disks.iter();
+        // Without the cloud disk, its place is the local one. A second limit there would restore the first.
+        let disks = session
+            .options
+            .disks
+            .iter()
+            .filter(|disk| has_cloud || **disk == Disk::Local);
         match disks.map(|disk| DirtyLimit::set(&session.place(*disk))).collect() {
             Ok(limits) => session.dirty_limits = limits,
             Err(why) if session.options.write => {

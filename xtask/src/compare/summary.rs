@@ -2,7 +2,7 @@
 
 use super::broker::Contender;
 use super::case::{Case, Disk, Durability};
-use super::figures::{CPU, Figure, Figures, P99, RATE, TIME, WRITTEN, legend, number};
+use super::figures::{CPU, Figure, Figures, Mark, P99, RATE, TIME, WRITTEN, legend, number};
 use super::load::{DISK_LATENCY, DISK_RATE};
 use super::row::Row;
 
@@ -72,6 +72,15 @@ pub fn short_table(figures: &Figures) -> String {
             cases(&rates, |ratio| ratio),
             cases(&latencies, f64::recip)
         );
+    }
+    let cells = rates.iter().chain(&latencies).flat_map(|line| &line.cells);
+    let is_cold = |figure: &&Figure| figure.has(Contender::Kafka, Mark::Unsteady);
+    match cells.filter_map(|cell| cell.theirs).filter(is_cold).count() {
+        0 => {}
+        count => {
+            out +=
+                &format!("\nIn {count} of these cases Kafka was still warming up, and may become faster.\n")
+        }
     }
     out
 }

@@ -13,6 +13,8 @@ use std::time::{Duration, Instant};
 
 /// A JVM whose compiler takes more of the core is not warm.
 const COMPILER_SHARE_MAX: f64 = 0.05;
+/// A broker keeps a rate if it reaches this share. The answers to the last records come after the end.
+const KEPT_SHARE_MIN: f64 = 0.9;
 /// Time for the writes that a broker begins after its last answer.
 const LAST_WRITES: Duration = Duration::from_millis(300);
 
@@ -54,7 +56,8 @@ fn bench(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, load: &Load)
     let written_before = machine::bytes_written(run.place).ok();
     let compiler = Compiler::watch(broker);
     let report = run.timed(session, broker, load, row.name(), scale.turn_warm, scale.turn)?;
-    session.marks = marks(row, &compiler, &report);
+    let paced_rate = report.number("records_per_s").ok().filter(|_| row.is_paced());
+    session.marks = marks(&compiler, &report, paced_rate);
     add_report(run, session, &report)?;
     session.marks.clear();
     // Without fsync, the count would have to wait for the write-back. --perf runs the load twice. A workload deletes its topic first.
@@ -109,20 +112,24 @@ pub fn title(row: Row) -> String {
 }
 
 fn add_report(run: &Run<'_>, session: &mut Session, report: &Report) -> Done {
-    let (row, name) = (run.case.row, title(run.case.row));
+    let (row, name, scale) = (run.case.row, title(run.case.row), &session.options.scale);
+    let measured = scale.turn_warm.as_secs_f64()..=(scale.turn_warm + scale.turn).as_secs_f64();
     let mut add = |unit, value| run.add(session, &name, unit, value);
-    let of = if report.number("consumers/records").is_ok() {
-        "consumers/"
-    } else {
-        ""
-    };
-    if !row.is_paced() {
-        add(RATE, report.number(&format!("{of}mb_per_s"))?);
+    match row {
+        Row::Consumers => add(
+            RATE,
+            report
+                .series("/consumers", "mb_per_s")?
+                .rate(&measured, f64::INFINITY),
+        ),
+        _ if !row.is_paced() => add(RATE, report.number("mb_per_s")?),
+        _ => {}
     }
-    add("records/s", report.number(&format!("{of}records_per_s"))?);
+    add("records/s", report.number("records_per_s")?);
     add(CPU, report.cpu_seconds_per_gb()?);
     // Its latencies are those of the load's own queue.
     if row != Row::Consumers {
+        let of = if row == Row::Keys { "consumers/" } else { "" };
         for (unit, key) in [("p50 ms", "p50_us"), (P99, "p99_us"), ("p99.9 ms", "p999_us")] {
             add(unit, report.milliseconds(&format!("{of}{key}"))?);
         }
@@ -131,11 +138,14 @@ fn add_report(run: &Run<'_>, session: &mut Session, report: &Report) -> Done {
     Ok(())
 }
 
-pub fn marks(row: Row, compiler: &Compiler, report: &Report) -> Vec<Mark> {
+/// `paced_rate` has the records per second that producers with a fixed rate have reached.
+pub fn marks(compiler: &Compiler, report: &Report, paced_rate: Option<f64>) -> Vec<Mark> {
     let applies = |mark: &Mark| match mark {
         Mark::Saturated => report.is_load_saturated(),
         Mark::Unsteady => compiler.is_busy(),
-        Mark::Overloaded => row != Row::Consumers && report.has_any("unsent"),
+        Mark::Overloaded => paced_rate
+            .zip(report.due_rate())
+            .is_some_and(|(rate, due)| rate < due * KEPT_SHARE_MIN),
     };
     Mark::ALL.into_iter().filter(applies).collect()
 }

@@ -1,0 +1,45 @@
+//! The throughput of a workload over time. Its totals would include what the clients finish after the end of the load.
+
+use serde_json::Value;
+use std::ops::RangeInclusive;
+
+/// The argument of `ringlog bench` for intervals that are short beside a turn.
+pub const FINE: &str = "--interval 0.05";
+
+/// The end of each interval in seconds, and its rate.
+pub struct Series(Vec<(f64, f64)>);
+
+impl Series {
+    /// `figures` are those of the producers or the consumers in a report.
+    pub fn of(figures: &Value, key: &str) -> Option<Series> {
+        let point = |point: &Value| point["end_s"].as_f64().zip(point[key].as_f64());
+        let points: Option<Vec<_>> = figures["series"].as_array()?.iter().map(point).collect();
+        points.map(Series)
+    }
+
+    /// The mean rate in these seconds, or in the first of them that bring `amount`.
+    pub fn rate(&self, seconds: &RangeInclusive<f64>, amount: f64) -> f64 {
+        let (mut sum, mut until) = (0.0, *seconds.end());
+        for ((from, _), (to, rate)) in self.0.iter().zip(self.0.iter().skip(1)) {
+            if to > seconds.start() && to <= seconds.end() && sum < amount {
+                (sum, until) = (sum + rate * (to - from), *to);
+            }
+        }
+        sum / (until - seconds.start())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Reads after the producers' end would flatter a slow broker, and the time after the catch-up would understate a fast one.
+    #[test]
+    fn only_the_reading_of_the_backlog_beside_the_producers_counts() {
+        let series = |rates: [f64; 6]| Series(Vec::from_iter((1..).map(f64::from).zip(rates)));
+        let slow = series([50.0, 9.0, 30.0, 40.0, 50.0, 130.0]);
+        assert_eq!(slow.rate(&(2.0..=5.0), 400.0), 40.0);
+        let fast = series([50.0, 0.0, 500.0, 50.0, 50.0, 50.0]);
+        assert_eq!(fast.rate(&(2.0..=5.0), 400.0), 500.0);
+    }
+}
