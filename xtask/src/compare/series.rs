@@ -4,7 +4,7 @@ use serde_json::Value;
 use std::ops::RangeInclusive;
 
 /// The argument of `ringlog bench` for intervals that are short beside a turn.
-pub const FINE: &str = "--interval 0.05";
+pub const FINE: &str = "--interval 0.1";
 
 /// The end of each interval in seconds, and its rate.
 pub struct Series(Vec<(f64, f64)>);
@@ -17,12 +17,16 @@ impl Series {
         points.map(Series)
     }
 
-    /// The mean rate in these seconds, or in the first of them that bring `amount`.
+    /// The mean rate in these seconds, or in their intervals before the one that completes `amount`. The rest of that one is idle.
     pub fn rate(&self, seconds: &RangeInclusive<f64>, amount: f64) -> f64 {
         let (mut sum, mut until) = (0.0, *seconds.end());
         for ((from, _), (to, rate)) in self.0.iter().zip(self.0.iter().skip(1)) {
-            if to > seconds.start() && to <= seconds.end() && sum < amount {
-                (sum, until) = (sum + rate * (to - from), *to);
+            let next = sum + rate * (to - from);
+            if to > seconds.end() || (next >= amount && sum > 0.0) {
+                break;
+            }
+            if to > seconds.start() {
+                (sum, until) = (next, *to);
             }
         }
         sum / (until - seconds.start())
@@ -39,7 +43,7 @@ mod tests {
         let series = |rates: [f64; 6]| Series(Vec::from_iter((1..).map(f64::from).zip(rates)));
         let slow = series([50.0, 9.0, 30.0, 40.0, 50.0, 130.0]);
         assert_eq!(slow.rate(&(2.0..=5.0), 400.0), 40.0);
-        let fast = series([50.0, 0.0, 500.0, 50.0, 50.0, 50.0]);
-        assert_eq!(fast.rate(&(2.0..=5.0), 400.0), 500.0);
+        let fast = series([50.0, 0.0, 300.0, 200.0, 50.0, 50.0]);
+        assert_eq!(fast.rate(&(2.0..=5.0), 400.0), 300.0);
     }
 }
