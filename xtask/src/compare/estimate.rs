@@ -48,7 +48,7 @@ pub fn round(options: &Options, row: Row) -> Duration {
         Row::Keys | Row::Consumers => WORKLOAD_S,
         _ => 0.0,
     };
-    let turn = (scale.turn_warm + scale.turn).as_secs_f64() + workload_s;
+    let turn = (scale.warm_of(row) + scale.turn).as_secs_f64() + workload_s;
     let seconds = |who: Contender| {
         let start = if who == Contender::Kafka {
             KAFKA_START_S

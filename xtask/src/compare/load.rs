@@ -216,8 +216,11 @@ impl Report {
 
     /// The records per second that the producers were asked for.
     pub fn due_rate(&self) -> Option<f64> {
-        let keys = ["settings/workload/producerRate", "settings/rate"];
-        keys.iter().find_map(|key| self.number(key).ok())
+        let settings = &self.json["settings"];
+        match settings["workload"]["producerRate"].as_str() {
+            Some(as_written) => as_written.parse().ok(),
+            None => settings["rate"].as_f64(),
+        }
     }
 
     pub fn milliseconds(&self, key: &str) -> Done<f64> {
@@ -293,7 +296,7 @@ mod tests {
     /// The keys that `ringlog bench --json` prints.
     #[test]
     fn a_report_is_read() {
-        let json = r#"{"bytes": 2e9, "records": 1000, "p99_us": 1500.0, "settings": {"rate": 3}, "usage": {"load_s": 1, "watched_s": 3.0, "cores_busy": [0.5, 0.98]}}"#;
+        let json = r#"{"bytes": 2e9, "records": 1000, "p99_us": 1500.0, "settings": {"workload": {"producerRate": "3"}}, "usage": {"load_s": 1, "watched_s": 3.0, "cores_busy": [0.5, 0.98]}}"#;
         let report = Report {
             json: serde_json::from_str(json).expect("JSON"),
         };

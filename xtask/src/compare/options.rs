@@ -86,6 +86,11 @@ pub struct Scale {
 }
 
 impl Scale {
+    /// The part of a turn that is not measured. At a fixed rate, Kafka needs seconds for the records that waited for 100 new partitions.
+    pub fn warm_of(&self, row: Row) -> Duration {
+        self.turn_warm * if row == Row::Keys { 5 } else { 1 }
+    }
+
     fn full() -> Scale {
         Scale {
             is_quick: false,

@@ -72,7 +72,7 @@ fn head(session: &Session) -> String {
         false => format!("at most {} MiB of dirty pages", dirty_limit::BYTES >> 20),
     };
     format!(
-        "`{}`: {rounds} in turns; {}, shards: {shards}{kafka}; broker on core 0, load on core 1, loopback TCP; {dirty}.{quick}\n\
+        "`{}`: {rounds} in turns; {}{kafka}; broker on core 0 (shards: {shards}), load on core 1, loopback TCP; {dirty}.{quick}\n\
          Machine: {cores} cores ({}), {memory}, Linux {}; local disk: {}. {}.{shortened}\n",
         session.options.line,
         session.version,

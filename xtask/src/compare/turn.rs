@@ -55,7 +55,7 @@ fn bench(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, load: &Load)
     // Some file systems have no device with counters.
     let written_before = machine::bytes_written(run.place).ok();
     let compiler = Compiler::watch(broker);
-    let report = run.timed(session, broker, load, row.name(), scale.turn_warm, scale.turn)?;
+    let report = run.timed(session, broker, load, row.name(), scale.warm_of(row), scale.turn)?;
     let paced_rate = report.number("records_per_s").ok().filter(|_| row.is_paced());
     session.marks = marks(&compiler, &report, paced_rate);
     add_report(run, session, &report)?;
