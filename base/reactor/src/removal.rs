@@ -33,7 +33,7 @@ pub async fn remove_gently(path: PathBuf) -> io::Result<()> {
     if let Some((file, mut length)) = unshared {
         let file = std::sync::Arc::new(file);
         while length > PIECE_BYTES {
-            // A cut within a page would zero its rest, and `sendfile` may have left that page in a socket.
+            // A truncation within a page would zero its rest, and `sendfile` may have left that page in a socket.
             length = (length - 1) / PIECE_BYTES * PIECE_BYTES;
             let (file, began) = (file.clone(), now());
             let cut = background_low_priority(move || file.set_len(length)).await;

@@ -196,7 +196,7 @@ on_both! {
         std::fs::write(&path, &content).expect("write");
         let file = reactor::File::open(&path, reactor::OpenMode::Read).expect("open");
         let (client, server) = pair().await;
-        // A removal in pieces of 8 MiB from the end would cut the file within this slice.
+        // A removal in pieces of 8 MiB from the end would truncate the file within this slice.
         let (offset, len) = (1 << 20, 32 << 10);
         let slice = SendChunk::File { file, offset, len, inspector: reactor::Inspector::NONE };
         server.send(vec![slice]).await.expect("send");

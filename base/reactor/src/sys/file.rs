@@ -79,7 +79,7 @@ pub(crate) fn first_hole(fd: &impl AsRawFd) -> io::Result<u64> {
 /// Whether O_DIRECT really bypasses the page cache for blocks of [`BLOCK_BYTES`]. ext4 ignores it for some encrypted files, and a disk
 /// with larger sectors rejects such blocks. False before Linux 6.1, which does not say.
 pub(crate) fn takes_direct_io(fd: &impl AsRawFd) -> bool {
-    /// From `linux/stat.h`: the request for the alignment of direct I/O, and the places of those of memory and offsets in `struct statx`.
+    /// From `linux/stat.h`: the request for the alignments of direct I/O, and the words of `struct statx` that have them.
     const STATX_DIOALIGN: u32 = 0x2000;
     const ALIGN_WORDS: [usize; 2] = [38, 39];
     let mut words = [0u32; 64];
