@@ -1,4 +1,5 @@
-<!-- The broker with which the suite compares ringlog. Its version is the one whose API ranges ringlog advertises. -->
+<!-- The broker with which the suite and `cargo xtask compare` compare ringlog.
+     Its version is the one whose API ranges ringlog advertises. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>ringlog</groupId>
