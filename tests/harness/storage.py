@@ -98,6 +98,13 @@ def take_the_rest(ballast):
     return ballast
 
 
+def copy_image(image, copy):
+    """Copies a mounted disk's image as a power cut would leave it: with what has reached the disk, and without the page cache above it."""
+    # A write-back during the copy would give a state that the disk never had.
+    while subprocess.run(["cmp", "--silent", image, copy], stdin=subprocess.DEVNULL).returncode:
+        subprocess.run(["cp", "--sparse=always", image, copy], stdin=subprocess.DEVNULL, check=True)
+
+
 class SmallDisk:
     """An ext4 in a file. Needs root and loop devices."""
 

@@ -6,7 +6,7 @@ import json
 import shutil
 
 from broker import TARGET, java
-from storage import SmallDisk, kcat, metric, tool
+from storage import SmallDisk, copy_image, kcat, metric, tool
 from suite import Skip, command, wait_until
 
 SEGMENT_BYTES = 1 << 20
@@ -98,9 +98,7 @@ def large_sectors(broker, stack):
     stream = Stream(broker.start())
     stream.produce_until_reused(broker.data_dir / "busy-0")
     broker.kill()
-    # The image has what has reached the disk. A write-back during the copy would give a state that the disk never had.
-    while command(["cmp", "--silent", image, cut], check=False)[0] != 0:
-        command(["cp", "--sparse=always", image, cut])
+    copy_image(image, cut)
     mount(cut)
     broker.start()
     stream.check(stream.by_kcat)

@@ -22,8 +22,8 @@ pub const STAMP_BYTES: usize = 16;
 const VARIANTS: usize = 16;
 /// Fewer variants are made if they would need more memory.
 const VARIANTS_BYTES: usize = 64 << 20;
-/// The lengths, deltas and attributes of a record without headers.
-const RECORD_OVERHEAD_BYTES_MAX: usize = 24;
+/// The lengths, deltas and attributes of a record of usual size.
+pub(crate) const RECORD_OVERHEAD_BYTES: usize = 9;
 const CRC_AT: usize = 17;
 /// The base timestamp and the maximum timestamp.
 const TIMESTAMPS_AT: [usize; 2] = [27, 35];
@@ -124,7 +124,7 @@ impl Payload {
         let length = |all: &[Vec<u8>]| all.first().map_or(0, Vec::len);
         let records: usize = due.iter().map(|due| due.records as usize).sum();
         let mut batch = BatchBuilder::new(Offset(0))
-            .capacity(records * (length(&self.keys) + length(&values) + RECORD_OVERHEAD_BYTES_MAX))
+            .capacity(records * (length(&self.keys) + length(&values) + 2 * RECORD_OVERHEAD_BYTES))
             .compression(self.codec);
         if let Some(numbering) = numbering {
             batch = batch.producer(numbering.id, numbering.epoch, numbering.sequence);

@@ -71,7 +71,7 @@ impl Home {
         Home::of_ringlog(&session.binary, place, contender.name())?.for_contender(session, contender)
     }
 
-    /// Creates that of a Kafka with a log directory on each disk of the run.
+    /// Creates the folders of a Kafka with a log directory on each disk of the run.
     pub fn of_kafka_on_all_disks(session: &Session) -> Done<Home> {
         let name = Contender::Kafka.name();
         let cloud = session.cloud_disk.as_ref();
@@ -101,7 +101,7 @@ impl Home {
         Ok(self)
     }
 
-    /// Creates that of a ringlog outside a comparison.
+    /// Creates the folders of a ringlog outside a comparison.
     pub fn of_ringlog(binary: &Path, place: &Path, name: &str) -> Done<Home> {
         Ok(Home {
             contender: Contender::Ringlog,

@@ -7,7 +7,7 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Stdio};
 
-/// The unmeasured part of a turn fills it. With less, each of 1,000 partitions would be written back in pieces that are too small.
+/// The warm-up of a turn reaches this limit. With less, each of 1,000 partitions would be written back in pieces that are too small.
 pub const BYTES: u64 = 64 << 20;
 /// Waits for the end of its input, which also comes after `kill -9` of this process, and restores the device's settings.
 const RESTORE: &str = r#"read -r _; echo "$2" > "$1/max_ratio_fine"; echo "$3" > "$1/strict_limit""#;

@@ -86,7 +86,7 @@ pub struct Scale {
 }
 
 impl Scale {
-    /// The part of a turn that is not measured. At a fixed rate, Kafka needs seconds for the records that waited for 100 new partitions.
+    /// The part of a turn that is not measured. The row of keys fills Kafka's core, so its latency needs longer to settle.
     pub fn warm_of(&self, row: Row) -> Duration {
         self.turn_warm * if row == Row::Keys { 5 } else { 1 }
     }

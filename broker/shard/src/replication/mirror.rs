@@ -121,7 +121,7 @@ pub(super) fn may_be_compacted_beyond(partition: &Partition, offset: Offset) -> 
 
 /// Empties the log. The new copy has the same epochs, so a purge tells the followers that are away to discard their logs, too.
 ///
-/// Those logs may reach `old_end`. The end of this log says too little: another may be longer, and a crash may have emptied this one.
+/// A follower's log may end at `old_end`, beyond the leader's log end offset, also because a crash may have emptied the leader's log.
 pub async fn copy_anew(
     shard: &Rc<Shard>,
     partition: &Rc<Partition>,

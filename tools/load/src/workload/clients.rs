@@ -26,8 +26,6 @@ pub const AT_ONCE: usize = 32;
 /// The benchmark's producers choose among so many keys, of 7 random bytes in base64.
 const KEYS: usize = 10_000;
 const KEY_BYTES: usize = 10;
-/// The lengths, deltas and attributes of a record of usual size.
-const RECORD_OVERHEAD_BYTES: usize = 9;
 /// Kafka's default of `max.request.size`.
 const REQUEST_BYTES: usize = 1 << 20;
 const POLL: Duration = Duration::from_millis(20);
@@ -176,7 +174,7 @@ fn producer_config(flags: &RunWorkload, workload: &Workload, file: Option<Vec<u8
         KeyDistributor::RoundRobin => (Keys::InTurn(partitions), KEY_BYTES),
         KeyDistributor::Random => (Keys::Random(partitions), KEY_BYTES),
     };
-    let record_bytes = workload.message_bytes + key_bytes + RECORD_OVERHEAD_BYTES;
+    let record_bytes = workload.message_bytes + key_bytes + crate::payload::RECORD_OVERHEAD_BYTES;
     let batch_records =
         ((flags.batch_size as usize).saturating_sub(HEADER_BYTES) / record_bytes).max(1) as u32;
     let codec = flags.delivery.compression;
