@@ -186,7 +186,7 @@ fn start(file: OsFile, offset: u64, len: usize, reservation: Reservation) -> Sta
     Started(spawn(async move {
         let core = core::current();
         let _slot = core.cold_reads.reserve(1).await;
-        let _turn = file.device().turn(len as u64).await;
+        let _turn = file.device().turn_to_read(len as u64).await;
         let is_again = file.id().is_ok_and(|id| core.reread.note(id, offset, len));
         let is_shared = is_again || file.readers.is_shared(offset);
         let bytes = match file.direct_file() {

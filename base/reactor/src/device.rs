@@ -17,8 +17,10 @@ use crate::device_queue::{DeviceQueue, TURN_MAX};
 use crate::sync::lock;
 use crate::timers::sleep;
 
-/// Without a write for this time, nobody produces. A guess.
-const QUIET_AFTER: Duration = Duration::from_secs(1);
+/// Each write makes other work take turns for this much longer. So a few writes a second leave most of the disk to consumers.
+const BUSY_PER_WRITE: Duration = Duration::from_millis(50);
+/// The longest pause between bursts of writes that keeps the turns. Also how long reads count as waiting. A guess.
+const REMEMBERED_MAX: Duration = Duration::from_secs(1);
 /// The queue learns of one write in this time, so that busy shards do not contend for its lock.
 const SAMPLE_EVERY: Duration = Duration::from_micros(500);
 /// A simulated disk is quiet and busy in turns, so that seeds reach the code for both.
@@ -30,10 +32,18 @@ pub struct Device(Option<&'static Shared>);
 
 #[derive(Debug, Default)]
 struct Shared {
-    /// The end of the last sampled write, in nanoseconds. 0: there was none.
+    /// The end of the last sampled write. All times are in nanoseconds.
     written: AtomicU64,
+    busy_until: AtomicU64,
     queue: Mutex<DeviceQueue>,
+    /// 0: no read has waited lately.
+    reads_wait_until: OwnCacheLine,
 }
+
+/// Every append reads it, so it has a cache line without the fields that every write changes.
+#[derive(Debug, Default)]
+#[repr(align(128))]
+struct OwnCacheLine(AtomicU64);
 
 /// The right to give the disk some bytes of background work. Drop it when the disk has done them.
 #[derive(Debug)]
@@ -57,21 +67,39 @@ impl Device {
 
     /// Records the end of a write that a producer has waited for.
     pub(crate) fn note_write(self, began: Instant) {
-        let (Some(shared), now) = (self.0, now()) else {
-            return;
-        };
-        if shared.since_write(now).is_none_or(|since| since >= SAMPLE_EVERY) {
-            shared.written.store(now.as_nanos(), Relaxed);
-            lock(&shared.queue).note_write(began, now);
-        }
+        self.0.inspect(|shared| shared.note_write(began, now()));
     }
 
     /// Whether no producer would wait behind a full queue.
     pub fn is_quiet(self) -> bool {
         match self.0 {
-            Some(shared) => shared.since_write(now()).is_none_or(|since| since >= QUIET_AFTER),
+            Some(shared) => now().as_nanos() >= shared.busy_until.load(Relaxed),
             None => !core::is_simulated() || (now().as_nanos() / SIMULATED_PHASE_NANOS).is_multiple_of(2),
         }
+    }
+
+    /// Whether reads have lately waited for their turns because the disk is saturated.
+    pub fn has_waiting_reads(self) -> bool {
+        let Some(until) = self.0.map(|shared| &shared.reads_wait_until.0) else {
+            return false;
+        };
+        let nanos = until.load(Relaxed);
+        let has_ended = nanos > 0 && now().as_nanos() >= nanos;
+        if has_ended {
+            until.store(0, Relaxed); // spares later callers the clock
+        }
+        nanos > 0 && !has_ended
+    }
+
+    /// Like [`Device::turn`], for a read that a client waits for.
+    pub(crate) async fn turn_to_read(self, bytes: u64) -> Turn {
+        if let Some(shared) = self.0.filter(|_| !self.is_quiet())
+            && lock(&shared.queue).is_saturated()
+        {
+            let until = now() + REMEMBERED_MAX;
+            shared.reads_wait_until.0.store(until.as_nanos(), Relaxed);
+        }
+        self.turn(bytes).await
     }
 
     /// Waits until the disk may get `bytes` of background work. Keep them at [`PIECE_BYTES`](crate::disk::PIECE_BYTES) or below.
@@ -108,9 +136,14 @@ impl Device {
 }
 
 impl Shared {
-    fn since_write(&self, now: Instant) -> Option<Duration> {
-        let written = Some(self.written.load(Relaxed)).filter(|nanos| *nanos > 0)?;
-        Some(now.saturating_since(Instant::from_nanos(written)))
+    fn note_write(&self, began: Instant, now: Instant) {
+        if now >= Instant::from_nanos(self.written.load(Relaxed)) + SAMPLE_EVERY {
+            self.written.store(now.as_nanos(), Relaxed);
+            let busy_until = Instant::from_nanos(self.busy_until.load(Relaxed)).max(now) + BUSY_PER_WRITE;
+            let busy_until = busy_until.min(now + REMEMBERED_MAX);
+            self.busy_until.store(busy_until.as_nanos(), Relaxed);
+            lock(&self.queue).note_write(began, now);
+        }
     }
 }
 
@@ -153,7 +186,7 @@ mod tests {
 
     fn written_device() -> Device {
         let shared: &'static Shared = Box::leak(Box::default());
-        shared.written.store(u64::MAX, Relaxed);
+        shared.busy_until.store(u64::MAX, Relaxed);
         Device(Some(shared))
     }
 
@@ -171,6 +204,20 @@ mod tests {
         });
         numbers.sort_unstable();
         assert_eq!(numbers, [2, 3]);
+    }
+
+    /// Breaks in production: two writes a second leave a consumer a third of the disk, or a burst of writes protects none that follow.
+    #[test]
+    fn the_turns_last_as_long_as_the_writes_are_many() {
+        let (shared, start) = (Shared::default(), Instant::from_nanos(1_000_000_000));
+        let busy_after = |at: Instant| {
+            shared.note_write(at, at);
+            Instant::from_nanos(shared.busy_until.load(Relaxed)).saturating_since(at)
+        };
+        assert_eq!(busy_after(start), BUSY_PER_WRITE);
+        let burst = (500..600).map(|ms| busy_after(start + Duration::from_millis(ms)));
+        let burst: Vec<_> = burst.collect();
+        assert_eq!((burst[0], burst[99]), (BUSY_PER_WRITE, REMEMBERED_MAX));
     }
 
     #[test]

@@ -131,6 +131,11 @@ impl DeviceQueue {
         self.last_turn_end = now;
     }
 
+    /// Whether the least window is in use, and delays the writes too much to grow.
+    pub(crate) fn is_saturated(&self) -> bool {
+        self.growth_bytes == 0 && !self.running.is_empty() && self.delay > self.delay_max() / 2
+    }
+
     fn window_bytes(&self) -> u64 {
         PIECE_BYTES + self.growth_bytes
     }
@@ -169,8 +174,8 @@ mod tests {
     }
 
     /// Readers keep 16 pieces waiting for five seconds, beside a write every 5 ms. Returns the mean number of pieces in flight during the
-    /// last second.
-    fn pieces_in_flight(alone_us: u64, piece_us: u64) -> f64 {
+    /// last second, and whether the disk counts as saturated at the end.
+    fn pieces_in_flight(alone_us: u64, piece_us: u64) -> (f64, bool) {
         let mut queue = DeviceQueue::default();
         queue.note_write(at_us(0), at_us(alone_us));
         let mut counts = Vec::new();
@@ -187,7 +192,8 @@ mod tests {
             queue.note_write(at_us(now_us - alone_us - pieces * piece_us), now);
             counts.push(pieces);
         }
-        counts.iter().rev().take(200).sum::<u64>() as f64 / 200.0
+        let mean = counts.iter().rev().take(200).sum::<u64>() as f64 / 200.0;
+        (mean, queue.is_saturated())
     }
 
     /// Breaks in production: readers of old records delay producers on a slow disk, or get a fraction of a fast one.
@@ -200,8 +206,9 @@ mod tests {
             ("slow anyway", 20_000, 2_000, 3.0..=5.0),
         ];
         for (disk, alone_us, piece_us, expected) in disks {
-            let pieces = pieces_in_flight(alone_us, piece_us);
+            let (pieces, is_saturated) = pieces_in_flight(alone_us, piece_us);
             assert!(expected.contains(&pieces), "{disk}: {pieces}");
+            assert_eq!(is_saturated, disk == "125 MiB/s", "{disk}");
         }
     }
 

@@ -17,7 +17,7 @@ use crate::file_system_type::FileSystemType;
 use crate::opened::{Opened, OsFile};
 #[cfg(feature = "simulation")]
 use crate::sim::{self, SimFile};
-use crate::{background, core, sys, uring};
+use crate::{background, core, sys};
 
 /// An open file for direct I/O (`O_DIRECT`). Clones share the descriptor, which closes with the last clone and the last
 /// request.
@@ -326,7 +326,6 @@ impl Direct {
     fn retry_or_fail(&self, error: io::Error, was_direct: bool) -> io::Result<()> {
         match error.raw_os_error() {
             Some(libc::EINTR) => Ok(()),
-            _ if uring::lacked_thread(&error) => Ok(()),
             Some(libc::EINVAL | libc::EOPNOTSUPP) if was_direct => {
                 if self.is_direct() {
                     tracing::warn!(%error, "the file system rejects O_DIRECT, using the page cache");

@@ -27,6 +27,7 @@ enum Kind {
     Os {
         directory: Arc<fs::File>,
         device: Device,
+        kind: FileSystemType,
         can_sync_all: bool,
     },
     #[cfg(feature = "simulation")]
@@ -46,11 +47,13 @@ impl FileSystem {
             return Ok(FileSystem { kind });
         }
         let directory = Arc::new(fs::File::open(directory)?);
-        let can_sync_all = FileSystemType::of(&*directory).is_native()
-            && kernel_version().is_none_or(|version| version >= SYNCFS_REPORTS_ERRORS);
+        let kind = FileSystemType::of(&*directory);
+        let can_sync_all =
+            kind.is_native() && kernel_version().is_none_or(|version| version >= SYNCFS_REPORTS_ERRORS);
         let kind = Kind::Os {
             device: Device::of(&directory),
             directory,
+            kind,
             can_sync_all,
         };
         Ok(FileSystem { kind })
@@ -81,9 +84,9 @@ impl FileSystem {
     /// kernels cannot report this, see [`FileSystem::can_sync_all`].
     pub fn sync_all_blocking(&self) -> io::Result<()> {
         match &self.kind {
-            Kind::Os { directory, .. } => {
+            Kind::Os { directory, kind, .. } => {
                 sys::file::sync_file_system(directory)?;
-                if FileSystemType::of(directory) != FileSystemType::Xfs {
+                if *kind != FileSystemType::Xfs {
                     return Ok(());
                 }
                 // XFS flushes the device's cache only together with its log, which overwritten blocks can leave clean. A directory's

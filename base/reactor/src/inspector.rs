@@ -6,7 +6,8 @@
 use std::fmt::Debug;
 use std::io;
 
-use crate::file::File;
+use crate::opened::OsFile;
+use crate::residency;
 
 /// A check that walks forward over a file, and skips the bytes that it does not need.
 pub trait Inspect: Debug + Send + Sync {
@@ -44,8 +45,8 @@ impl Inspector {
         Ok(())
     }
 
-    /// Reads the bytes that it needs below `end`. Blocks unless they are in the page cache.
-    pub(crate) fn show_cached(&mut self, file: &File, end: u64) -> io::Result<()> {
+    /// Reads the bytes that it needs below `end`. For a range that [counts as cached](residency::read_cached).
+    pub(crate) fn show_cached(&mut self, file: &OsFile, end: u64) -> io::Result<()> {
         let mut buffer = [0; READ_BYTES];
         let mut read_end = None;
         while let Some(offset) = self.wanted_below(end) {
@@ -53,7 +54,7 @@ impl Inspector {
             let read_bytes = if is_near { READ_BYTES } else { HEADER_READ_BYTES };
             let bytes = &mut buffer[..(end - offset).min(read_bytes as u64) as usize];
             read_end = Some(offset + bytes.len() as u64);
-            file.read_exact_at(bytes, offset)?;
+            residency::read_cached(file, bytes, offset)?;
             self.show(offset, bytes)?;
         }
         Ok(())

@@ -121,7 +121,7 @@ pub use process::{ProcessUsage, permission_remedy, process_usage, resident_bytes
 pub use quota::{FreeMemory, Quota, free_memory, memory_bytes, quota};
 pub use removal::{remove_dir_gently, remove_gently};
 pub use resolve::{canonical_name, connect_to_host, host_name, last_good_addresses, refresh_name, resolve};
-pub use run::{Current, Probe, ThreadHandle, current, probe, run, thread};
+pub use run::{Current, Probe, ThreadHandle, current, io_thread, probe, run, thread};
 pub use send_chunk::SendChunk;
 pub use signal::{Signal, end_when_stuck, shutdown_signal};
 #[cfg(feature = "simulation")]

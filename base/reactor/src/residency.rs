@@ -9,6 +9,7 @@
 
 use std::cell::Cell;
 use std::io;
+use std::os::unix::fs::FileExt;
 
 use crate::file_system_type::FileSystemType;
 use crate::opened::OsFile;
@@ -68,6 +69,22 @@ pub(crate) fn of(file: &OsFile, offset: u64, len: u64) -> Residency {
     } else {
         Residency::Missing
     }
+}
+
+/// Fills `buf` from a range that [`of`] has found cached.
+///
+/// # Errors
+/// `WouldBlock` if the disk is still reading a page: `cachestat` counts such pages, too.
+pub(crate) fn read_cached(file: &OsFile, buf: &mut [u8], offset: u64) -> io::Result<()> {
+    let mut filled = 0;
+    while filled < buf.len() && file.residency_method() == ResidencyMethod::Cachestat {
+        match sys::file::read_resident_at(&**file, &mut buf[filled..], offset + filled as u64) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Err(error),
+            Ok(0) | Err(_) => break, // the ordinary read reports the end or the error
+            Ok(count) => filled += count,
+        }
+    }
+    file.read_exact_at(&mut buf[filled..], offset + filled as u64)
 }
 
 /// Whether the page cache has every page of a range. Slower than [`of`] on kernels without `cachestat`.

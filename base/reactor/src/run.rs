@@ -141,6 +141,32 @@ where
     start_thread(config, Box::new(|| Box::pin(main())))
 }
 
+/// Like [`thread`], for a reactor that only starts and completes disk requests that other reactors wait for. It has this thread's driver,
+/// runs on any core, and takes that core from a busy shard at once.
+pub fn io_thread<F, Fut>(name: &str, main: F) -> io::Result<ThreadHandle>
+where
+    F: FnOnce() -> Fut + Send + 'static,
+    Fut: Future<Output = ()> + 'static,
+{
+    let config = Config {
+        backend: match current().map(|current| current.backend) {
+            Some(Backend::Epoll) => BackendChoice::Epoll,
+            _ => BackendChoice::Auto,
+        },
+        name: name.to_owned(),
+        recv_buffer_count: 1,
+        ..Config::default()
+    };
+    thread(config, || {
+        if !core::is_simulated() {
+            // A seccomp profile may forbid these calls. The thread then only waits longer for a core.
+            let _unpinned = sys::thread::unpin();
+            let _shortened = sys::thread::set_shortest_slice();
+        }
+        main()
+    })
+}
+
 fn start_thread(
     config: Config,
     main: Box<dyn FnOnce() -> LocalBoxFuture<'static, ()> + Send>,

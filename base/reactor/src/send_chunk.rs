@@ -85,6 +85,8 @@ enum Front {
     Cached {
         until: u64,
     },
+    /// They counted as cached, but reading them would wait for the disk.
+    Loading,
     /// They were not in the cache and have been read. Never empty.
     Read(Chunk),
 }
@@ -133,7 +135,7 @@ impl Outgoing {
         match self.front {
             Front::Read(_) => return Ok(()),
             Front::Cached { until } if *offset < until => return Ok(()),
-            Front::Cached { .. } | Front::Unknown => {}
+            Front::Cached { .. } | Front::Loading | Front::Unknown => {}
         }
         let window = cold::window(os.device(), *offset, *len as usize);
         // Dropped if it is for another position: it would hold budget while this task waits for more.
@@ -150,12 +152,12 @@ impl Outgoing {
                     return Ok(());
                 }
                 match residency::of(os, *offset, window as u64) {
-                    Residency::Cached => {
+                    Residency::Cached if !matches!(self.front, Front::Loading) => {
                         let until = *offset + window as u64;
                         self.front = Front::Cached { until };
                         return Ok(());
                     }
-                    Residency::Missing => cold::begin(os, *offset, window).await?,
+                    Residency::Cached | Residency::Missing => cold::begin(os, *offset, window).await?,
                 }
             }
         };
@@ -250,10 +252,16 @@ impl Outgoing {
                     Front::Cached { until } => {
                         let known = usize::try_from(until.saturating_sub(*offset)).unwrap_or(usize::MAX);
                         let part = len.min(known).min(SLICE_BYTES);
-                        inspector.show_cached(file, *offset + part as u64)?;
+                        match inspector.show_cached(file.os()?, *offset + part as u64) {
+                            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                                self.front = Front::Loading;
+                                return Ok(0);
+                            }
+                            shown => shown?,
+                        }
                         sys::file::send_file(socket, file.os()?, *offset, part)?
                     }
-                    Front::Unknown => unreachable!("`prepare` has looked"),
+                    Front::Loading | Front::Unknown => unreachable!("`prepare` has looked"),
                 };
                 if n == 0 {
                     return Err(ends_early(*offset, len));

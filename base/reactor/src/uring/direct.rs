@@ -68,13 +68,9 @@ impl Driver {
         file: OsFile,
         buf: AlignedBuf,
     ) -> (AlignedBuf, io::Result<usize>) {
-        if let Err(e) = self.check_running() {
-            return (buf, Err(e));
-        }
         // SAFETY: the caller's promise; file and buffer are kept until the kernel has finished.
-        let request = unsafe { Request::begin(self, entry, Keep::Aligned { _file: file, buf }) };
-        let _in_flight = self.hasten_transfer();
-        let (result, keep) = request.with_thread().await;
+        let (result, keep) =
+            unsafe { Request::run_on_disk(self, entry, Keep::Aligned { _file: file, buf }) }.await;
         let Keep::Aligned { buf, .. } = keep else {
             unreachable!("a request gives back what it was given to keep")
         };

@@ -19,5 +19,5 @@ mod stream;
 pub(crate) use driver::Driver;
 pub(crate) use listener::Listener;
 pub(crate) use probe::probe;
-pub(crate) use request::{Direction, lacked_thread};
+pub(crate) use request::Direction;
 pub(crate) use stream::Stream;

@@ -48,7 +48,7 @@ impl Request {
     ///
     /// # Safety
     /// As for `start`.
-    pub(super) unsafe fn begin(driver: &Rc<Driver>, entry: squeue::Entry, keep: Keep) -> Request {
+    unsafe fn begin(driver: &Rc<Driver>, entry: squeue::Entry, keep: Keep) -> Request {
         // SAFETY: the caller's promise.
         let key = unsafe { driver.start(entry, Operation::Waiting { waker: None, keep }) };
         Request {
@@ -57,24 +57,35 @@ impl Request {
         }
     }
 
-    /// Awaits a request that may need a thread of the kernel. If it [found none](lacked_thread), this pauses before the caller repeats it.
-    pub(super) async fn with_thread(self) -> (io::Result<u32>, Keep) {
+    /// Runs a request that may need a thread of the kernel. The kernel cancels a request for which it cannot start one. That request has
+    /// not begun, so even a sync may be repeated. The driver itself cancels only requests that nobody awaits.
+    ///
+    /// # Safety
+    /// As for `start`.
+    pub(super) async unsafe fn run_on_disk(
+        driver: &Rc<Driver>,
+        entry: squeue::Entry,
+        mut keep: Keep,
+    ) -> (io::Result<u32>, Keep) {
         static WARNED: Once = Once::new();
-        let done = self.await;
-        if done.0.as_ref().is_err_and(lacked_thread) {
+        loop {
+            if let Err(error) = driver.check_running() {
+                return (Err(error), keep);
+            }
+            let is_transfer = matches!(keep, Keep::Aligned { .. });
+            // SAFETY: the caller's promise.
+            let request = unsafe { Request::begin(driver, entry.clone(), keep) };
+            let _in_flight = is_transfer.then(|| driver.hasten_transfer());
+            match request.await {
+                (Err(error), kept) if error.raw_os_error() == Some(libc::ECANCELED) => keep = kept,
+                done => return done,
+            }
             WARNED.call_once(|| {
                 tracing::warn!("the kernel cannot start a thread for the disk, retrying: raise pids.max, TasksMax or `ulimit -u`");
             });
             Box::pin(sleep(THREAD_RETRY)).await;
         }
-        done
     }
-}
-
-/// The kernel cancels a request for which it cannot start a thread. That request has not begun, so even a sync may be repeated. The driver
-/// itself cancels only requests that nobody awaits.
-pub(crate) fn lacked_thread(error: &io::Error) -> bool {
-    error.raw_os_error() == Some(libc::ECANCELED)
 }
 
 impl Future for Request {
@@ -148,14 +159,9 @@ impl Driver {
         let entry = opcode::Fsync::new(Fd(file.as_raw_fd()))
             .flags(FsyncFlags::DATASYNC)
             .build();
-        loop {
-            // SAFETY: names no memory; the descriptor is kept.
-            let request = unsafe { Request::start(self, entry.clone(), Keep::File { _file: file.clone() })? };
-            match request.with_thread().await.0 {
-                Err(error) if lacked_thread(&error) => {}
-                result => return result.map(drop).map_err(of_sync),
-            }
-        }
+        // SAFETY: names no memory; the descriptor is kept.
+        let (result, _) = unsafe { Request::run_on_disk(self, entry, Keep::File { _file: file }) }.await;
+        result.map(drop).map_err(of_sync)
     }
 
     pub(crate) async fn read(self: &Rc<Self>, file: OsFile, offset: u64, len: usize) -> io::Result<Bytes> {
@@ -170,8 +176,7 @@ impl Driver {
                 .build();
             // SAFETY: `left` bytes fit into the free part of `buf`, whose capacity is at least `len`, and whose heap
             // memory does not move with it. Buffer and descriptor are kept.
-            let request = unsafe { Request::start(self, entry, Keep::Read { file, buf })? };
-            let (result, keep) = request.with_thread().await;
+            let (result, keep) = unsafe { Request::run_on_disk(self, entry, Keep::Read { file, buf }) }.await;
             let Keep::Read {
                 file: kept_file,
                 buf: kept_buf,
@@ -184,7 +189,7 @@ impl Driver {
                 Ok(0) => break,
                 // SAFETY: the kernel has written `n <= left` bytes into the free part.
                 Ok(n) => unsafe { buf.advance_mut(n as usize) },
-                Err(e) if e.kind() == io::ErrorKind::Interrupted || lacked_thread(&e) => {}
+                Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
                 Err(e) => return Err(e),
             }
         }
