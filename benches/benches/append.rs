@@ -1,12 +1,12 @@
-//! Appends to one log: to the page cache only, with a sync per append, and with one sync for 64 appends.
+//! Appends to one log: to the page cache only, with a commit per append, and with one commit for 64 appends.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use engine::log::OpenState;
+use engine::log::Durability;
 use ringlog_benches::BATCH_BYTES;
-use ringlog_benches::log::{Producer, open, run};
+use ringlog_benches::log::{Opened, Producer, run};
 
 /// Bytes per log. Then the log is deleted, so that the bench measures the page cache and not the disk's write-back.
 const ROUND_BYTES: u64 = 256 << 20;
@@ -19,16 +19,21 @@ async fn append_all(dir: &Path, size_bytes: usize, appends: u64, group: u64) -> 
     let mut left = appends;
     while left > 0 {
         let count = left.min(per_round);
-        let log = open(dir, OpenState::default()).await;
+        let durability = match group {
+            0 => Durability::PageCache,
+            _ => Durability::Journal,
+        };
+        let opened = Opened::new(dir, durability).await;
+        let log = &opened.log;
         let start = Instant::now();
         for appended in 1..=count {
-            producer.append(&log);
+            producer.append(log);
             if group != 0 && appended % group == 0 {
                 log.commit(log.end_offset()).await.expect("a disk that works");
             }
         }
         elapsed += start.elapsed();
-        log.delete().await.expect("a directory that can go");
+        opened.delete().await;
         left -= count;
     }
     elapsed
@@ -38,8 +43,8 @@ fn append(criterion: &mut Criterion) {
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory");
     for (group_name, commit_group, sizes) in [
         ("append to the page cache", 0, &BATCH_BYTES[..]),
-        ("append and sync", 1, &BATCH_BYTES[..3]),
-        ("append and sync each 64", 64, &BATCH_BYTES[..3]),
+        ("append and commit", 1, &BATCH_BYTES[..3]),
+        ("append and commit each 64", 64, &BATCH_BYTES[..3]),
     ] {
         let mut group = criterion.benchmark_group(group_name);
         for (name, size_bytes) in sizes {

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use criterion::{BenchmarkId, Criterion, criterion_group, criterion_main};
-use engine::log::{Log, OpenState};
-use ringlog_benches::log::{Producer, open, run};
+use engine::log::{Durability, Log};
+use ringlog_benches::log::{Opened, Producer, run};
 use types::Offset;
 
 /// Enough for a few thousand index entries.
@@ -15,27 +15,22 @@ const FETCH_BYTES: [(&str, u32); 2] = [("64 KiB", 64 << 10), ("1 MiB", 1 << 20)]
 
 /// Writes the log for all reads.
 async fn fill(dir: &Path) {
-    let log = open(dir, OpenState::default()).await;
+    let opened = Opened::new(dir, Durability::PageCache).await;
     let mut producer = Producer::new(16 << 10);
     for _ in 0..LOG_BYTES / producer.size_bytes() {
-        producer.append(&log);
+        producer.append(&opened.log);
     }
-    log.close().await.expect("a disk that works");
+    opened.close().await;
 }
 
-/// Opens the log as after a clean shutdown, and reads it once, so that the bench does not measure the first accesses.
-async fn warm(dir: &Path) -> Log {
-    let log = open(
-        dir,
-        OpenState {
-            clean: true,
-            ..OpenState::default()
-        },
-    )
-    .await;
-    log.set_high_watermark(log.end_offset());
-    read_on(&log, 64 << 10, 2 * LOG_BYTES as u64 / (64 << 10));
-    log
+/// Reads the log once before the measurement, so that the bench does not measure the first accesses.
+async fn warm(dir: &Path, measure: impl FnOnce(&Log) -> Duration) -> Duration {
+    let opened = Opened::new(dir, Durability::PageCache).await;
+    opened.log.set_high_watermark(opened.log.end_offset());
+    read_on(&opened.log, 64 << 10, 2 * LOG_BYTES as u64 / (64 << 10));
+    let elapsed = measure(&opened.log);
+    opened.close().await;
+    elapsed
 }
 
 /// One consumer that reads from start to end, again and again.
@@ -80,7 +75,7 @@ fn fetch(criterion: &mut Criterion) {
         let mut group = criterion.benchmark_group(way);
         for (name, max_bytes) in FETCH_BYTES {
             group.bench_function(BenchmarkId::from_parameter(name), |bencher| {
-                bencher.iter_custom(|reads| run(async { read(&warm(dir.path()).await, max_bytes, reads) }));
+                bencher.iter_custom(|reads| run(warm(dir.path(), |log| read(log, max_bytes, reads))));
             });
         }
         group.finish();

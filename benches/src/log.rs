@@ -2,27 +2,64 @@
 
 use std::path::Path;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use bytes::BytesMut;
 use engine::batch::{BatchInfo, Codec, Limits, Origin, validate};
-use engine::log::{AppendContext, Log, LogConfig, OpenState};
-use types::{LeaderEpoch, Timestamp};
+use engine::directory::PartitionCheckpoint;
+use engine::log::{AppendContext, Durability, Log, LogConfig};
+use engine::{LogDirectory, ShardLogs};
+use types::{LeaderEpoch, PartitionId, Timestamp, TopicPartition};
+use uuid::Uuid;
 
 /// Runs `main` on a reactor of this thread.
 pub fn run<F: Future>(main: F) -> F::Output {
     reactor::run(reactor::Config::default(), main).expect("a reactor")
 }
 
-/// Opens the log in `dir`. Creates it if it does not exist.
-pub async fn open(dir: &Path, state: OpenState) -> Log {
-    let config = Rc::new(LogConfig {
-        file_delete_delay_ms: 0,
-        ..LogConfig::default()
-    });
-    let (log, _) = Log::open(&dir.join("bench-0"), config, state, None)
-        .await
-        .expect("a sound log");
-    log
+/// A log directory with one log, opened as the broker opens it.
+pub struct Opened {
+    directory: Arc<LogDirectory>,
+    logs: ShardLogs,
+    pub log: Log,
+}
+
+impl Opened {
+    /// Creates the log if it does not exist.
+    pub async fn new(dir: &Path, durability: Durability) -> Opened {
+        let directory = LogDirectory::open(dir).expect("a sound directory");
+        let logs = ShardLogs::new(directory.clone(), Default::default(), Default::default());
+        let config = Rc::new(LogConfig {
+            durability,
+            file_delete_delay_ms: 0,
+            ..LogConfig::default()
+        });
+        let state = directory.found_state(&partition());
+        let opened = logs.open(&partition(), Uuid::from_u128(1), config, state).await;
+        let (log, _) = opened.expect("a sound log");
+        Opened { directory, logs, log }
+    }
+
+    /// A clean shutdown.
+    pub async fn close(self) {
+        self.log.close().await.expect("a disk that works");
+        self.logs.close().await.expect("a disk that works");
+        let mut files = self.directory.files();
+        let written = files.write_checkpoints(&[PartitionCheckpoint::of(partition(), &self.log)]);
+        written
+            .and_then(|()| files.mark_clean(0))
+            .expect("a disk that works");
+    }
+
+    /// Deletes the log. The journal's files stay for the next one.
+    pub async fn delete(self) {
+        self.log.delete().await.expect("a directory that can go");
+        self.logs.close().await.expect("a disk that works");
+    }
+}
+
+fn partition() -> TopicPartition {
+    TopicPartition::new("bench", PartitionId(0))
 }
 
 /// Appends the same batch again and again. The log writes a new offset into it each time.

@@ -54,6 +54,14 @@ types::planted_bugs! {
         NewerBatchDroppedFirst,
         /// A checkpoint frees the journal without syncing segments.
         CheckpointWithoutSync,
+        /// A checkpoint frees the frames that one shard no longer needs.
+        ReplayFromOfOneShard,
+        /// The first shard that closes invalidates the journal of all.
+        ClosedByFirstShard,
+        /// A journal on another disk takes frames before its log directory has the link to it.
+        JournalLinkedLate,
+        /// The link to a journal on another disk counts a checkpoint before the journal does.
+        LinkAheadOfJournal,
         /// The journal is voided before what was replayed is synced.
         ReplayNotSynced,
         /// The last stable offset is where the newest open transaction begins, not the oldest.
@@ -84,6 +92,16 @@ types::planted_bugs! {
         JournalAcknowledgedOutOfOrder,
         /// The files of a journal are voided by their names, not the oldest first.
         JournalVoidedByName,
+        /// A checkpoint ignores a shard that has joined the journal after it began.
+        JoinedShardIgnored,
+        /// The logs of all shards wait for the write slots that a blocked shard holds.
+        BlockedShardKeepsSlots,
+        /// Batches wait for room in a journal whose checkpoint waits for a blocked shard.
+        BlockedShardFillsJournal,
+        /// A start takes a journal that is missing on its own disk for an empty one.
+        MissingJournalIgnored,
+        /// A start replays an earlier copy of a journal that has its own disk.
+        OutdatedJournalReplayed,
         /// A replay relies on `syncfs` on a file system that ignores it.
         SyncfsTrusted,
         /// A start reads the producers from a snapshot behind what was synced before the journal's replay.

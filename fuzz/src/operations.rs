@@ -1,5 +1,5 @@
 //! Compares a log with a model, a list of batches, after every operation. Input bytes select the operations. A crash
-//! copies the directory, and truncates or overwrites the unsynced end.
+//! copies the directory, truncates or overwrites the segment's unsynced end, and replays the journal.
 
 mod model;
 mod stage;
@@ -63,7 +63,8 @@ pub async fn run(data: &[u8]) {
             break;
         }
         match choices.below(16) {
-            0..4 => stage.append(&mut choices),
+            0..3 => stage.append(&mut choices),
+            3 => stage.checkpoint().await,
             4 => stage.append_from_producer(&mut choices),
             5 => stage.retry(&mut choices),
             6 | 7 => stage.commit().await,

@@ -278,9 +278,11 @@ pub struct LogUpkeep {
     pub scrub_bytes_per_second: u64,
 }
 
-/// The journals of one core, one per log directory.
+/// The journal of each log directory.
 #[derive(Clone, Debug)]
 pub struct JournalLimits {
+    /// An absolute path. `None`: each journal is in its log directory.
+    pub dir: Option<PathBuf>,
     /// Size of one file; a multiple of 4096.
     pub file_bytes: u64,
     pub file_count: u32,
@@ -469,6 +471,9 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
         .list("log.dirs")
         .or_else(|| reader.list("log.dir"))
         .unwrap_or_default();
+    // A link in each log directory stores the path, and the next start may have another working directory.
+    let journal_dir = reader.text("ringlog.journal.dir").filter(|dir| !dir.is_empty());
+    let journal_dir = journal_dir.map(|dir| std::path::absolute(&dir).unwrap_or_else(|_| dir.into()));
     BrokerConfig {
         node_id: reader.i32("node.id"),
         rack: reader.text("broker.rack"),
@@ -621,6 +626,7 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
             scrub_bytes_per_second: reader.amount("ringlog.scrub.bytes.per.second"),
         },
         journal: JournalLimits {
+            dir: journal_dir,
             file_bytes: reader.amount("ringlog.journal.file.bytes") / 4096 * 4096,
             file_count: reader.count("ringlog.journal.file.count"),
             inflight_write_count: reader.count("ringlog.journal.inflight.writes"),

@@ -1,4 +1,4 @@
-//! A data directory, locked by this process.
+//! The files at the top of a log directory: its lock, its identity and its checkpoints.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,6 +13,7 @@ use super::clean_shutdown;
 use super::dir_name::DirName;
 use super::meta_properties::{MetaProperties, MetaPropertiesError};
 use super::offset_checkpoint::OffsetCheckpoint;
+use crate::journal::JournalError;
 use crate::log::OpenState;
 use crate::log::checkpoint::CheckpointError;
 use crate::log::file_name::PARTITION_METADATA;
@@ -47,6 +48,8 @@ pub enum DirectoryError {
     Checkpoint { path: PathBuf, source: CheckpointError },
     #[error("partition directory {} already exists", dir.display())]
     PartitionExists { dir: PathBuf },
+    #[error(transparent)]
+    Journal(#[from] JournalError),
 }
 
 /// The checkpointed offsets of one partition. `None`: the checkpoint file has no entry.
@@ -87,6 +90,8 @@ pub struct DataDirectory {
     log_starts: OffsetCheckpoint,
     high_watermarks: OffsetCheckpoint,
     cleaned: OffsetCheckpoint,
+    /// The topics that the checkpoints belong to.
+    pub(super) topic_ids: BTreeMap<String, Uuid>,
     _lock: DirLock,
 }
 
@@ -134,6 +139,7 @@ impl DataDirectory {
             log_starts: read_checkpoint(path, LOG_START)?,
             high_watermarks: read_checkpoint(path, HIGH_WATERMARK)?,
             cleaned: read_checkpoint(path, CLEANER)?,
+            topic_ids: super::topic_ids::read(path),
             _lock: lock,
         })
     }

@@ -1,4 +1,4 @@
-//! A data directory (`log.dirs`): one directory per partition, and files about all partitions.
+//! A data directory (`log.dirs`): one directory per partition, and files about all partitions. Read [`LogDirectory`] first.
 //!
 //! ```text
 //! .lock                              locked by the broker that uses the directory
@@ -17,17 +17,26 @@ mod clean_shutdown;
 pub mod closed_log;
 mod data_directory;
 mod dir_name;
+mod log_directory;
 mod meta_properties;
 mod mirror;
 mod offset_checkpoint;
+mod partition_dir;
+mod pending_replay;
+mod reserve;
 mod reused_segments;
+mod shard_logs;
 mod stray;
 mod topic_ids;
 
 pub use data_directory::{DataDirectory, DirectoryError, PartitionCheckpoint, read_meta_properties};
 pub use dir_name::{DirName, future_dir_name};
+pub use log_directory::LogDirectory;
 pub use meta_properties::{MetaProperties, MetaPropertiesError};
 pub use mirror::Mirror;
 pub use offset_checkpoint::OffsetCheckpoint;
+pub use pending_replay::PendingReplay;
+pub use reserve::reserved_bytes;
+pub use shard_logs::{OpenLogError, ShardLogs};
 pub use stray::{STRAY_DIR_SUFFIX, Stray, find_strays, note_high_watermark, stray_dir};
-pub use topic_ids::{TopicIdLine, encode_topic_ids, parse_topic_ids};
+pub use topic_ids::{TOPIC_IDS, TopicIdLine, encode_topic_ids, parse_topic_ids};

@@ -1,10 +1,87 @@
 //! `ringlog-checkpoint-topic-ids`: the topic ids that the entries of the checkpoint files belong to. A line is `topic
 //! id`.
+//!
+//! Timeline of the loss that it prevents: topic `t` is deleted and created again, and the broker dies before
+//! the next checkpoint. The start would then apply the old log start offset, far beyond the new log's end,
+//! and empty the log. So an entry counts only for the topic id in this file, which is written last.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
 
 use thiserror::Error;
+use types::{Offset, TopicIdPartition, TopicPartition};
 use uuid::Uuid;
 
+use super::data_directory::{DataDirectory, DirectoryError, PartitionCheckpoint, io_error};
+use crate::log::is_disk_full;
 use crate::log::partition_metadata::{from_base64, to_base64};
+
+pub const TOPIC_IDS: &str = "ringlog-checkpoint-topic-ids";
+
+impl DataDirectory {
+    /// Whether the checkpoints for this topic name refer to this topic id.
+    pub fn has_checkpoints_of(&self, topic: &str, topic_id: Uuid) -> bool {
+        self.topic_ids.get(topic) == Some(&topic_id)
+    }
+
+    /// Like [`DataDirectory::add_checkpoint`], and records the id of the partition's topic.
+    pub fn add_checkpoint_of(
+        &mut self,
+        checkpoint: &PartitionCheckpoint,
+        topic_id: Uuid,
+    ) -> Result<(), DirectoryError> {
+        let topic = &checkpoint.partition.topic;
+        if !self.has_checkpoints_of(topic, topic_id) {
+            // The new id must not validate the entries of a deleted topic with the same name.
+            self.forget_topic(topic)?;
+        }
+        self.add_checkpoint(checkpoint)?;
+        let mut topic_ids = self.topic_ids.clone();
+        topic_ids.insert(topic.clone(), topic_id);
+        self.write_topic_ids(topic_ids)
+    }
+
+    pub(super) fn store_recovery_point(
+        &mut self,
+        topic: &str,
+        key: TopicIdPartition,
+        offset: Offset,
+    ) -> io::Result<()> {
+        let checkpoint = PartitionCheckpoint {
+            partition: TopicPartition::new(topic, key.partition),
+            recovery_point: Some(offset),
+            log_start: None,
+            high_watermark: None,
+            cleaned: None,
+        };
+        self.add_checkpoint_of(&checkpoint, key.topic_id)
+            .map_err(|error| match &error {
+                DirectoryError::Io { source, .. } if is_disk_full(source) => {
+                    io::ErrorKind::StorageFull.into()
+                }
+                _ => io::Error::other(error),
+            })
+    }
+
+    /// Call it after writing the checkpoints that these ids belong to.
+    pub fn write_topic_ids(&mut self, topic_ids: BTreeMap<String, Uuid>) -> Result<(), DirectoryError> {
+        if self.topic_ids == topic_ids {
+            return Ok(());
+        }
+        let path = self.path().join(TOPIC_IDS);
+        let bytes = encode_topic_ids(topic_ids.iter().map(|(topic, id)| (topic.as_str(), *id)));
+        reactor::disk::write_atomic(&path, &bytes).map_err(|error| io_error("write", &path, error))?;
+        self.topic_ids = topic_ids;
+        Ok(())
+    }
+}
+
+/// An unreadable file counts as empty. Its topics are then recovered without checkpoints: slower, but correct.
+pub(super) fn read(directory: &Path) -> BTreeMap<String, Uuid> {
+    let bytes = reactor::disk::read(&directory.join(TOPIC_IDS)).unwrap_or_default();
+    parse_topic_ids(&bytes).into_iter().flatten().collect()
+}
 
 /// A line that is not a topic and its id.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -38,6 +115,25 @@ pub fn parse_topic_ids(bytes: &[u8]) -> Vec<Result<(String, Uuid), TopicIdLine>>
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_format_of_topic_ids_is_unchanged() {
+        // If it could not be read, every start would recover all logs from their first segment.
+        let golden = include_str!("../../tests/golden/data/directory-1/ringlog-checkpoint-topic-ids");
+        let ids = BTreeMap::from([
+            (
+                "my-topic".to_owned(),
+                Uuid::from_u128(0xf12f_d777_8ac3_433a_b86c_1005_7f25_7da4),
+            ),
+            ("orders".to_owned(), Uuid::from_u128(5)),
+        ]);
+        let temp = tempfile::tempdir().unwrap();
+        let mut directory = DataDirectory::open(temp.path()).unwrap();
+        directory.write_topic_ids(ids.clone()).unwrap();
+        let path = temp.path().join(TOPIC_IDS);
+        assert_eq!(std::fs::read_to_string(&path).unwrap(), golden);
+        assert_eq!(read(temp.path()), ids);
+    }
 
     #[test]
     fn topic_ids_round_trip_and_invalid_lines_are_reported() {

@@ -2,7 +2,7 @@
 //! file.
 //!
 //! Timeline of the standstill that this prevents: one segment becomes unreadable, and its records wait in the journal.
-//! The ring comes round to the file with these records. Every partition of the shard then waits for a free file. A copy
+//! The ring comes round to the file with these records. Every partition of the directory then waits for a free file. A copy
 //! within the ring would not help, because it needs the room that is missing.
 //!
 //! The records are in `ringlog-journal/aside-<topic id>-<partition>/`, in a journal file whose sequences begin at 1.
@@ -47,7 +47,7 @@ fn dir_of(log_dir: &Path, key: TopicIdPartition) -> PathBuf {
         .join(format!("{DIR_PREFIX}{}-{}", key.topic_id, key.partition))
 }
 
-/// The partition whose records a directory holds; `None` for the directory of a shard's journal.
+/// The partition whose records a directory holds; `None` for the directory of a journal.
 pub(super) fn key_of(dir: &Path) -> Option<TopicIdPartition> {
     let name = dir.file_name()?.to_str()?.strip_prefix(DIR_PREFIX)?;
     let (topic_id, partition) = name.rsplit_once('-')?;
@@ -119,7 +119,7 @@ impl AsideWriter {
         if group.is_empty() {
             return Ok(());
         }
-        let (frame, _nobody) = group.seal(self.journal_id, self.sequence, 1, 0);
+        let frame = group.seal(self.journal_id, self.sequence, 1, 0);
         self.file.write_all_at(&frame, self.position)?;
         self.position += frame.len() as u64;
         self.sequence += 1;

@@ -7,6 +7,7 @@ use reactor::{File, OpenMode, disk};
 use uuid::Uuid;
 
 use super::error::JournalError;
+use super::external::LINK_DIR;
 use super::format::{
     BLOCK_BYTES, Entry, EntryKind, FormatError, FrameHeader, TRAILER_BYTES, entries, file_number,
 };
@@ -231,10 +232,12 @@ impl Contents {
     }
 }
 
-/// The directories in `ringlog-journal`, sorted by name.
+/// The directories in `ringlog-journal` that have journal files, sorted by name.
 pub(super) fn list(root: &Path) -> Result<Vec<PathBuf>, JournalError> {
     let entries = disk::read_dir(root).map_err(|source| JournalError::io(root, "list directory", source))?;
-    let dirs = entries.into_iter().filter(|entry| entry.is_dir);
+    let dirs = entries
+        .into_iter()
+        .filter(|entry| entry.is_dir && entry.name != LINK_DIR);
     Ok(dirs.map(|entry| root.join(entry.name)).collect())
 }
 

@@ -14,15 +14,18 @@
 //!
 //! Each byte is erased at most once for each time that it was written, and nothing is written without a request.
 
-use std::rc::Rc;
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use reactor::disk::PIECE_BYTES;
 use reactor::{AlignedBuf, Instant};
 
+use super::frames::Frames;
 use super::growth;
+use super::ring::Ring;
 use super::ring_file::RingFile;
-use super::shared::{Shared, State};
 use crate::log::fault::is_shortage;
 use crate::planted::{self, Bug};
 
@@ -55,100 +58,121 @@ enum Step {
 }
 
 /// Runs until the journal is closed or fails.
-pub(super) async fn run(shared: Rc<Shared>) {
-    while !has_ended(&shared) {
-        let request = shared.state.borrow_mut().erasure.take();
+pub(super) async fn run(ring: Arc<Ring>) {
+    while !ring.has_ended() {
+        let request = ring.frames().erasure.take();
         match request {
-            Some(request) => erase(&shared, request).await,
-            None => shared.erase.notified().await,
+            Some(request) => erase(&ring, request).await,
+            None => ring.erase.wait().await,
         }
     }
 }
 
-fn has_ended(shared: &Shared) -> bool {
-    let state = shared.state.borrow();
-    state.is_closing || state.fault().is_some()
-}
-
-async fn erase(shared: &Rc<Shared>, Request { sequence, since }: Request) {
-    let interval = shared.config.checkpoint_every;
+async fn erase(ring: &Arc<Ring>, Request { sequence, since }: Request) {
+    let interval = ring.config.checkpoint_every;
     let pause = (interval / LOOKS_PER_INTERVAL).max(PAUSE_MIN);
-    while !has_ended(shared) {
+    while !ring.has_ended() {
         let is_due = reactor::now().saturating_since(since) >= interval.saturating_mul(INTERVALS_WAITED);
-        let step = match shared.is_durable(sequence) {
+        let step = match ring.durable() >= sequence {
             false => Step::Wait,
-            true if is_due => leave_frames(shared, sequence)
-                .unwrap_or_else(|| step_when_due(&mut shared.state.borrow_mut(), sequence)),
-            true => step_before_due(&mut shared.state.borrow_mut(), sequence),
+            true if is_due => {
+                leave_frames(ring, sequence).unwrap_or_else(|| step_when_due(&mut ring.frames(), sequence))
+            }
+            true => step_before_due(&mut ring.frames(), sequence),
         };
         let has_advanced = match step {
-            Step::Zeros { position, bytes } => write_zeros(shared, position, bytes).await,
-            Step::Announce => shared.durable(shared.push_nothing()).await.is_ok(),
+            Step::Zeros { position, bytes } => write_zeros(ring, position, bytes).await,
+            Step::Announce => announce(ring).await,
             Step::Wait => false,
             Step::Done => return,
         };
         if !has_advanced {
-            let _ended_or_not = reactor::timeout(pause, shared.erase.notified()).await;
+            let _ended_or_not = reactor::timeout(pause, ring.erase.wait()).await;
         }
     }
 }
 
+/// Writes another frame. Returns whether it is durable.
+async fn announce(ring: &Ring) -> bool {
+    let mut awaited = None;
+    poll_fn(|cx| {
+        let sequence = match awaited {
+            Some(sequence) => sequence,
+            None => {
+                let mut frames = ring.frames();
+                // The writers may have ended.
+                if frames.is_closing {
+                    return Poll::Ready(false);
+                }
+                let sequence = *awaited.insert(frames.push_nothing(&ring.config));
+                frames.await_newest(cx.waker());
+                ring.publish(frames);
+                sequence
+            }
+        };
+        match ring.durable() >= sequence || ring.fault().is_some() {
+            true => Poll::Ready(ring.fault().is_none()),
+            false => Poll::Pending,
+        }
+    })
+    .await
+}
+
 /// Makes the writer leave the frames up to `sequence`, or prepares that. Returns the step that must come first.
-fn leave_frames(shared: &Rc<Shared>, sequence: u64) -> Option<Step> {
-    let mut state = shared.state.borrow_mut();
-    if !state.files.current().has_frames_up_to(sequence) {
+fn leave_frames(ring: &Arc<Ring>, sequence: u64) -> Option<Step> {
+    let mut frames = ring.frames();
+    if frames.is_closing || !frames.files.current().has_frames_up_to(sequence) {
         return None;
     }
-    if state.may_rewind() {
+    if frames.may_rewind() {
         // A torn write to the first block must not look like the loss of a frame that a start needs.
-        if state.last_filled >= skipped_below(&state) {
+        if frames.last_filled >= skipped_below(&frames) {
             return Some(Step::Announce);
         }
-        state.rewind();
-    } else if state.files.switch() {
-        shared.checkpoint.notify_one();
+        frames.rewind();
+    } else if frames.files.switch() {
+        ring.rounds.request();
     } else {
-        drop(state);
-        growth::make_file_if_wanted(shared);
+        growth::make_file_if_wanted(ring, &mut frames);
     }
-    shared.work.notify_one();
+    ring.publish_room(frames);
     None
 }
 
 /// A start after a power cut skips all frames below this sequence.
-fn skipped_below(state: &State) -> u64 {
+fn skipped_below(frames: &Frames) -> u64 {
     match planted::is(Bug::ErasedBeforeReplayFrom) {
-        true => state.replay_from,
-        false => state.durable_replay_from,
+        true => frames.replay_from,
+        false => frames.durable_replay_from,
     }
 }
 
-fn step_before_due(state: &mut State, sequence: u64) -> Step {
-    let replay_from = skipped_below(state);
+fn step_before_due(frames: &mut Frames, sequence: u64) -> Step {
+    let replay_from = skipped_below(frames);
     let has_rest = |file: &&mut RingFile| {
         let old = file.old_up_to(sequence);
         old.is_some_and(|old| old.last_sequence < replay_from) && file.old_bytes() <= REST_BYTES_MAX
     };
-    if let Some(file) = state.files.others().find(has_rest) {
+    if let Some(file) = frames.files.others().find(has_rest) {
         return zeros_for(file);
     }
-    wait_unless_done(state, sequence)
+    wait_unless_done(frames, sequence)
 }
 
-fn step_when_due(state: &mut State, sequence: u64) -> Step {
-    let replay_from = skipped_below(state);
+fn step_when_due(frames: &mut Frames, sequence: u64) -> Step {
+    let replay_from = skipped_below(frames);
     let is_skipped = |file: &&mut RingFile| {
         let old = file.old_up_to(sequence);
         old.is_some_and(|old| old.last_sequence < replay_from)
     };
-    if let Some(file) = state.files.all().find(is_skipped) {
+    if let Some(file) = frames.files.all().find(is_skipped) {
         return zeros_for(file);
     }
     // Old frames are below the `replay_from` in memory, so one frame is enough for all of them.
-    if state.files.all().any(|file| file.old_up_to(sequence).is_some()) {
+    if frames.files.all().any(|file| file.old_up_to(sequence).is_some()) {
         return Step::Announce;
     }
-    wait_unless_done(state, sequence)
+    wait_unless_done(frames, sequence)
 }
 
 fn zeros_for(file: &mut RingFile) -> Step {
@@ -156,42 +180,37 @@ fn zeros_for(file: &mut RingFile) -> Step {
     Step::Zeros { position, bytes }
 }
 
-fn wait_unless_done(state: &mut State, sequence: u64) -> Step {
+fn wait_unless_done(frames: &mut Frames, sequence: u64) -> Step {
     let has_any = |file: &mut RingFile| file.has_frames_up_to(sequence) || file.old_up_to(sequence).is_some();
-    match state.files.all().any(has_any) {
+    match frames.files.all().any(has_any) {
         true => Step::Wait,
         false => Step::Done,
     }
 }
 
 /// Writes to the file that has begun erasing. Returns whether the zeros are on stable storage.
-async fn write_zeros(shared: &Shared, position: u64, bytes: u64) -> bool {
-    let Some(file) = shared
-        .state
-        .borrow_mut()
-        .files
-        .erasing()
-        .map(|ring| ring.file.clone())
-    else {
+async fn write_zeros(ring: &Ring, position: u64, bytes: u64) -> bool {
+    let Some(file) = ring.frames().files.erasing().map(|erased| erased.file.clone()) else {
         return false;
     };
     let mut zeros = AlignedBuf::with_capacity(bytes as usize);
     zeros.extend_with_zeros(bytes as usize);
-    let _turn = shared.file_system.device().turn(bytes).await;
+    let _turn = ring.device.turn(bytes).await;
     let (_zeros, result) = file.write_synced(zeros, position).await;
-    if let Some(ring) = shared.state.borrow_mut().files.erasing() {
+    let mut frames = ring.frames();
+    if let Some(erased) = frames.files.erasing() {
         match result {
-            Ok(()) => ring.note_erased(),
-            Err(_) => ring.cancel_erasing(),
+            Ok(()) => erased.note_erased(),
+            Err(_) => erased.cancel_erasing(),
         }
     }
-    shared.work.notify_one(); // the next frame may have waited for these blocks
+    ring.publish_room(frames); // the next frame may have waited for these blocks
     match result {
         Ok(()) => true,
         // A file system that copies on write needs space for any block.
         Err(error) if is_shortage(&error) => false,
         Err(error) => {
-            shared.fail("erase journal", error);
+            ring.fail("erase journal", error);
             false
         }
     }

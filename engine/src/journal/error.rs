@@ -29,6 +29,18 @@ pub enum JournalError {
     },
     #[error("{}: a journal with entries that were not replayed", path.display())]
     NotReplayed { path: PathBuf },
+    /// The journal is on another disk, and that disk does not have it as the log directory knows it.
+    #[error(
+        "the journal {} {problem}, and may have had acknowledged records: mount its disk there again. To start without these records, \
+         create the file {}",
+        dir.display(),
+        lost.display()
+    )]
+    Unavailable {
+        dir: PathBuf,
+        problem: &'static str,
+        lost: PathBuf,
+    },
     /// The replay is complete and synced except for [`Replayed::waiting`]. The journals stay valid: see
     /// [`resume`](super::resume()).
     #[error("no space for the journal's records of {} partitions", .0.waiting.len())]
@@ -52,9 +64,9 @@ impl JournalError {
             JournalError::Io { source, .. } => copy_of(source),
             JournalError::Partition(error) => error.to_io(),
             JournalError::NoRoom(_) => io::ErrorKind::StorageFull.into(),
-            JournalError::Format { .. } | JournalError::NotReplayed { .. } => {
-                io::Error::other(self.to_string())
-            }
+            JournalError::Format { .. }
+            | JournalError::NotReplayed { .. }
+            | JournalError::Unavailable { .. } => io::Error::other(self.to_string()),
         }
     }
 
@@ -72,12 +84,12 @@ impl JournalError {
     }
 
     /// Whether the disk fails, not only one file on it.
-    pub(super) fn is_of_disk(&self) -> bool {
+    pub(crate) fn is_of_disk(&self) -> bool {
         is_disk_failure(&self.to_io())
     }
 }
 
-/// Why an open journal takes no more entries. Every log of its directory and shard is offline with it.
+/// Why an open journal takes no more entries. Every log of its directory is offline with it.
 #[derive(Clone, Debug)]
 pub(crate) struct JournalFault {
     pub(crate) operation: &'static str,

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use reactor::{AlignedBuf, DirectFile, OpenMode, disk};
 use uuid::Uuid;
 
+use super::config::JournalConfig;
 use super::error::JournalError;
 use super::format::{BLOCK_BYTES, FileHeader, FrameHeader, file_name, file_number};
 use super::ring_file::RingFile;
@@ -28,27 +29,24 @@ const FIRST_FILE_BYTES_MAX: u64 = 4 << 20;
 /// The ring does not grow before this part of the current file is used.
 const USED_PART_MIN: u64 = 16;
 
-/// Directory of a shard's journal.
-pub fn shard_dir(log_dir: &Path, shard: u32) -> PathBuf {
-    log_dir.join(JOURNAL_DIR).join(format!("{SHARD_PREFIX}{shard}"))
+/// Directory of the journal's files, unless they have their own disk. Earlier releases had one journal for each shard.
+pub fn ring_dir(log_dir: &Path) -> PathBuf {
+    log_dir.join(JOURNAL_DIR).join(format!("{SHARD_PREFIX}0"))
 }
 
-/// Removes the journals that an earlier run with more shards has left, with the records in them. Call it after the replay.
-/// Blocking.
-pub fn remove_surplus(log_dir: &Path, shard_count: u32) -> Result<(), JournalError> {
+/// Removes the journals that an earlier run has left, and that `config` does not use, with the records in them. Call it after the
+/// replay. Blocking.
+pub fn remove_surplus(log_dir: &Path, config: &JournalConfig) -> Result<(), JournalError> {
     let list = |dir: &Path| match disk::read_dir(dir) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Vec::new()),
         listed => listed.map_err(|source| JournalError::io(dir, "list directory", source)),
     };
     for entry in list(&log_dir.join(JOURNAL_DIR))? {
-        let shard = entry
-            .name
-            .strip_prefix(SHARD_PREFIX)
-            .and_then(|shard| shard.parse().ok());
-        let Some(shard) = shard.filter(|shard| *shard >= shard_count) else {
+        let dir = log_dir.join(JOURNAL_DIR).join(&entry.name);
+        let is_used = dir == ring_dir(log_dir) && config.external_dir.is_none();
+        if is_used || !entry.name.starts_with(SHARD_PREFIX) {
             continue;
-        };
-        let dir = shard_dir(log_dir, shard);
+        }
         for file in list(&dir)? {
             let path = dir.join(&file.name);
             if file_number(&file.name).is_some() && first_sequence(&path)?.is_some() {
@@ -61,7 +59,7 @@ pub fn remove_surplus(log_dir: &Path, shard_count: u32) -> Result<(), JournalErr
 }
 
 pub(super) struct Files {
-    pub(super) layout: Layout,
+    layout: Layout,
     current: RingFile,
     /// Segments may still lack some entries of these files.
     full: VecDeque<RingFile>,
@@ -82,7 +80,6 @@ pub(super) struct Files {
 pub(super) struct Layout {
     pub(super) dir: PathBuf,
     pub(super) journal_id: Uuid,
-    pub(super) shard: u32,
     pub(super) file_bytes: u64,
     /// Free space that a new file must leave.
     pub(super) reserved_bytes: u64,
@@ -210,18 +207,25 @@ impl Files {
         let is_used = self.current.position() > self.current.bytes / USED_PART_MIN;
         // A large frame may not fit although the file is less than half full.
         let is_near_end = self.is_waiting() || is_used && room() < self.layout.file_bytes / 2;
-        if !is_near_end || self.is_making {
-            return None;
-        }
-        // The small first file does not count: in a ring of two, no checkpoint would end before that file is full.
-        let all = self.full.iter().chain(&self.free).chain([&self.current]);
-        let count = all.filter(|file| file.bytes == self.layout.file_bytes).count();
-        if count >= self.files_max {
+        if !is_near_end || self.is_making || self.has_all_files() {
             return None;
         }
         self.is_making = true;
         self.next_number += 1;
         Some(self.next_number - 1)
+    }
+
+    fn has_all_files(&self) -> bool {
+        // The small first file does not count: in a ring of two, no checkpoint would end before that file is full.
+        let all = self.full.iter().chain(&self.free).chain([&self.current]);
+        all.filter(|file| file.bytes == self.layout.file_bytes).count() >= self.files_max
+    }
+
+    /// Whether less than half a file would be left after `backlog_bytes`, and only a checkpoint can free more.
+    pub(super) fn is_nearly_full(&self, backlog_bytes: u64) -> bool {
+        self.free.is_empty()
+            && self.current.room() < backlog_bytes + self.current.bytes / 2
+            && (self.cannot_grow || self.has_all_files())
     }
 
     pub(super) fn is_making(&self) -> bool {
@@ -293,7 +297,7 @@ impl Layout {
     fn write_header(&self, file: &DirectFile, number: u32, file_bytes: u64) -> std::io::Result<()> {
         let header = FileHeader {
             journal_id: self.journal_id,
-            shard: self.shard,
+            shard: 0,
             file_number: number,
             file_bytes,
         };
@@ -386,7 +390,6 @@ pub(super) fn retire(path: &Path) -> Result<(), JournalError> {
     let layout = Layout {
         dir: PathBuf::new(),
         journal_id: new_id(),
-        shard: header.shard,
         file_bytes: header.file_bytes,
         reserved_bytes: 0,
     };
@@ -415,7 +418,6 @@ mod tests {
             let layout = Layout {
                 dir: PathBuf::from("/journal"),
                 journal_id: Uuid::from_u128(7),
-                shard: 0,
                 file_bytes: 4 * BLOCK_BYTES as u64,
                 reserved_bytes: 0,
             };

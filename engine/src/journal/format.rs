@@ -7,7 +7,7 @@
 //!             8  crc          u32   CRC-32C of bytes 12..64
 //!            12  version      u32   1
 //!            16  journal id   [16]  random, new for each opening; every frame repeats it
-//!            32  shard        u32
+//!            32  shard        u32   0; earlier releases had a journal for each shard
 //!            36  file number  u32   as in the name: 00000007.journal
 //!            40  file bytes   u64   a multiple of 4096
 //!            48  zeros        up to 4096
@@ -30,6 +30,7 @@
 //!            36  gap          u32   offsets between the log's end before the append and the batch;
 //!                                   0 except in replicated compacted logs
 //!            40  body (a batch as in the segment, or a receipt), then zeros up to a multiple of 8
+//! link        0  a file header of version 2 and 64 bytes, with a count in place of the file bytes: see `external`
 //! ```
 //! Every later version keeps the checksum of the file header at this place, over the same bytes. So a reader can
 //! distinguish a newer file from a damaged one.
@@ -46,6 +47,8 @@ use crate::batch::crc::crc32c;
 
 /// The version that is written, and the newest that can be read.
 pub const VERSION: u32 = 1;
+/// A release that does not know links must refuse them.
+const LINK_VERSION: u32 = 2;
 /// Alignment of writes to a journal file, in position and length. O_DIRECT requires it on the disks in use.
 pub const BLOCK_BYTES: usize = 4096;
 pub const FRAME_HEADER_BYTES: usize = 48;
@@ -150,12 +153,46 @@ struct RawFileHeader {
 
 const _: () = assert!(size_of::<RawFileHeader>() == FILE_CRC.end);
 
+/// Ties a journal on another disk to its log directory.
+#[derive(Copy, Clone, Debug, PartialEq, Eq)]
+pub(super) struct Link {
+    pub(super) journal_id: Uuid,
+    /// Grows with the checkpoints.
+    pub(super) count: u64,
+}
+
+impl Link {
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let header = FileHeader {
+            journal_id: self.journal_id,
+            shard: 0,
+            file_number: 0,
+            file_bytes: self.count,
+        };
+        header.to_raw(LINK_VERSION).as_bytes().to_vec()
+    }
+
+    pub(super) fn parse(bytes: &[u8]) -> Result<Link, FormatError> {
+        let raw = RawFileHeader::parse(bytes, LINK_VERSION)?;
+        Ok(Link {
+            journal_id: Uuid::from_bytes(raw.journal_id),
+            count: raw.file_bytes.get(),
+        })
+    }
+}
+
 impl FileHeader {
     pub fn encode(&self) -> [u8; BLOCK_BYTES] {
+        let mut block = [0; BLOCK_BYTES];
+        block[..FILE_CRC.end].copy_from_slice(self.to_raw(VERSION).as_bytes());
+        block
+    }
+
+    fn to_raw(self, version: u32) -> RawFileHeader {
         let mut raw = RawFileHeader {
             magic: FILE_MAGIC,
             crc: U32::ZERO,
-            version: U32::new(VERSION),
+            version: U32::new(version),
             journal_id: self.journal_id.into_bytes(),
             shard: U32::new(self.shard),
             file_number: U32::new(self.file_number),
@@ -163,14 +200,28 @@ impl FileHeader {
             zeros: [0; 16],
         };
         raw.crc = U32::new(crc32c(&raw.as_bytes()[FILE_CRC]));
-        let mut block = [0; BLOCK_BYTES];
-        block[..FILE_CRC.end].copy_from_slice(raw.as_bytes());
-        block
+        raw
     }
 
-    /// Reads the header at the start of a file. Checks the magic, then the checksum, then the version: a flipped bit in
-    /// the version is damage, not a newer format.
+    /// Reads the header at the start of a file.
     pub fn parse(bytes: &[u8]) -> Result<FileHeader, FormatError> {
+        let raw = RawFileHeader::parse(bytes, VERSION)?;
+        let file_bytes = raw.file_bytes.get();
+        if file_bytes < 2 * BLOCK_BYTES as u64 || file_bytes % BLOCK_BYTES as u64 != 0 {
+            return Err(FormatError::FileBytes { found: file_bytes });
+        }
+        Ok(FileHeader {
+            journal_id: Uuid::from_bytes(raw.journal_id),
+            shard: raw.shard.get(),
+            file_number: raw.file_number.get(),
+            file_bytes,
+        })
+    }
+}
+
+impl RawFileHeader {
+    /// Checks the magic, then the checksum, then the version: a flipped bit in the version is damage, not a newer format.
+    fn parse(bytes: &[u8], version: u32) -> Result<&RawFileHeader, FormatError> {
         let Ok((raw, _)) = RawFileHeader::ref_from_prefix(bytes) else {
             return Err(short(Part::FileHeader, FILE_CRC.end, bytes.len()));
         };
@@ -190,20 +241,10 @@ impl FileHeader {
             });
         }
         match raw.version.get() {
-            VERSION => {}
-            found if found > VERSION => return Err(FormatError::NewerVersion { found }),
-            found => return Err(FormatError::UnknownVersion { found }),
+            found if found == version => Ok(raw),
+            found if found > version => Err(FormatError::NewerVersion { found }),
+            found => Err(FormatError::UnknownVersion { found }),
         }
-        let file_bytes = raw.file_bytes.get();
-        if file_bytes < 2 * BLOCK_BYTES as u64 || file_bytes % BLOCK_BYTES as u64 != 0 {
-            return Err(FormatError::FileBytes { found: file_bytes });
-        }
-        Ok(FileHeader {
-            journal_id: Uuid::from_bytes(raw.journal_id),
-            shard: raw.shard.get(),
-            file_number: raw.file_number.get(),
-            file_bytes,
-        })
     }
 }
 

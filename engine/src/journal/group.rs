@@ -23,7 +23,11 @@ impl Group {
     /// An empty group with room for `bytes_max`, and for at least one entry of `body_bytes`.
     pub(super) fn new(bytes_max: usize, body_bytes: usize) -> Group {
         let needed = FRAME_HEADER_BYTES + entry_bytes(body_bytes);
-        let mut buf = AlignedBuf::with_capacity(bytes_max.max(needed).next_multiple_of(BLOCK_BYTES));
+        Group::in_buffer(AlignedBuf::with_capacity(bytes_max.max(needed)))
+    }
+
+    pub(super) fn in_buffer(mut buf: AlignedBuf) -> Group {
+        buf.clear();
         buf.extend_from_slice(&[0; FRAME_HEADER_BYTES]);
         Group {
             buf,
@@ -55,17 +59,9 @@ impl Group {
     }
 
     /// Completes the frame. The returned buffer is ready to be written. All frames up to `durable` are on stable storage.
-    pub(super) fn seal(
-        self,
-        journal_id: Uuid,
-        sequence: u64,
-        replay_from: u64,
-        durable: u64,
-    ) -> (AlignedBuf, Vec<Waker>) {
+    pub(super) fn seal(self, journal_id: Uuid, sequence: u64, replay_from: u64, durable: u64) -> AlignedBuf {
         let Group {
-            mut buf,
-            entry_count,
-            wakers,
+            mut buf, entry_count, ..
         } = self;
         let header = FrameHeader {
             journal_id,
@@ -82,6 +78,6 @@ impl Group {
             buf.extend_from_slice(&header.trailer(durable));
         }
         buf.pad_to_block();
-        (buf, wakers)
+        buf
     }
 }

@@ -4,16 +4,16 @@
 //! ahead of the writer.
 
 use std::io;
-use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use reactor::DirectFile;
 use reactor::disk::PIECE_BYTES;
 
 use super::error::JournalError;
-use super::files::Layout;
+use super::frames::Frames;
+use super::ring::Ring;
 use super::ring_file::RingFile;
-use super::shared::Shared;
 
 /// Pause after a file could not be created: a full disk stays full for a while.
 const GROW_AGAIN_AFTER: Duration = Duration::from_secs(1);
@@ -23,53 +23,50 @@ const ZEROS_PER_WRITTEN_BYTE: u64 = 2;
 const URGENT_BYTES: u64 = 2 << 20;
 const WRITE_BYTES_MAX: u64 = 8 << 20;
 
-pub(super) fn make_file_if_wanted(shared: &Rc<Shared>) {
-    let wanted = {
-        let mut state = shared.state.borrow_mut();
-        let number = state.files.wants_file();
-        number.map(|number| (state.files.layout.clone(), number))
-    };
-    if let Some((layout, number)) = wanted {
-        reactor::spawn(grow(shared.clone(), layout, number)).detach();
+pub(super) fn make_file_if_wanted(ring: &Arc<Ring>, frames: &mut Frames) {
+    if let Some(number) = frames.files.wants_file() {
+        reactor::spawn(grow(ring.clone(), number)).detach();
     }
 }
 
-async fn grow(shared: Rc<Shared>, layout: Layout, number: u32) {
-    let made = make_file(&shared, layout, number).await;
-    if shared.state.borrow().is_closing {
-        return shared.state.borrow_mut().files.made(None);
+async fn grow(ring: Arc<Ring>, number: u32) {
+    let made = make_file(&ring, number).await;
+    if ring.frames().is_closing {
+        return ring.frames().files.made(None);
     }
     if let Err(error) = &made {
         // There is no space for a larger ring, so producers wait for checkpoints instead.
-        if shared.state.borrow_mut().files.growth_failed() {
+        let is_first_failure = ring.frames().files.growth_failed();
+        if is_first_failure {
             tracing::warn!(%error, "the journal does not grow");
-            shared.work.notify_one();
+            ring.publish_room(ring.frames());
         }
         reactor::sleep(GROW_AGAIN_AFTER).await;
     }
-    shared.state.borrow_mut().files.made(made.ok());
-    shared.work.notify_one();
+    let mut frames = ring.frames();
+    frames.files.made(made.ok());
+    ring.publish_room(frames);
 }
 
-async fn make_file(shared: &Shared, layout: Layout, number: u32) -> Result<RingFile, JournalError> {
-    let (own, bytes) = (layout.clone(), layout.file_bytes);
+async fn make_file(ring: &Ring, number: u32) -> Result<RingFile, JournalError> {
+    let (own, layout, bytes) = (ring.layout.clone(), ring.layout.clone(), ring.layout.file_bytes);
     let file = reactor::background(move || own.begin_file(number)).await?;
-    let filled = fill(shared, &file, bytes).await;
+    let filled = fill(ring, &file, bytes).await;
     let filled = filled.map(|()| RingFile::new(file, bytes));
     reactor::background(move || layout.end_file(number, filled)).await
 }
 
-async fn fill(shared: &Shared, file: &DirectFile, file_bytes: u64) -> io::Result<()> {
-    let (device, written_before) = (shared.file_system.device(), shared.state.borrow().metrics.bytes);
+async fn fill(ring: &Ring, file: &DirectFile, file_bytes: u64) -> io::Result<()> {
+    let (device, written_before) = (ring.device, ring.frames().written_bytes);
     let mut position = 0;
     while position < file_bytes {
         let due_bytes = {
-            let state = shared.state.borrow();
-            if state.is_closing {
+            let frames = ring.frames();
+            if frames.is_closing {
                 return Err(io::ErrorKind::Interrupted.into());
             }
-            let due_end = (state.metrics.bytes - written_before) * ZEROS_PER_WRITTEN_BYTE;
-            let is_urgent = state.files.is_waiting() || device.is_quiet();
+            let due_end = (frames.written_bytes - written_before) * ZEROS_PER_WRITTEN_BYTE;
+            let is_urgent = frames.files.is_waiting() || device.is_quiet();
             due_end
                 .saturating_sub(position)
                 .max(if is_urgent { URGENT_BYTES } else { 0 })

@@ -8,6 +8,7 @@ use reactor::{File, disk};
 
 use super::contents::{self, Contents, Receipts};
 use super::error::JournalError;
+use super::external::external_dir;
 use super::files::JOURNAL_DIR;
 use super::format::{ENTRY_HEADER_BYTES, EntryKind, FRAME_HEADER_BYTES};
 use crate::batch::BatchHeader;
@@ -43,7 +44,7 @@ impl Journaled {
         if !disk::exists(&root) {
             return Ok(false);
         }
-        for dir in contents::list(&root)? {
+        for dir in contents::list(&root)?.into_iter().chain(external_dir(log_dir)?) {
             let contents = Contents::read(&dir, &mut self.receipts)?;
             let first_file = self.files.len();
             let files = contents.sources.iter();

@@ -1,11 +1,11 @@
-//! The journal of a shard: one synced write for the appends of all its partitions. Their segments are synced later.
+//! The journal of a log directory: one synced write for the appends of all its partitions, on all shards. Their segments are synced later.
 //!
-//! Read [`Journal`] first: it is the handle and has the contract. `shared` is its state, `writer` the group commit.
-//! `settle` writes the segments, and `checkpoint` syncs them and frees journal files. `aside` saves records whose
-//! segment cannot be written. [`replay()`] is the start after a crash. [`format`](mod@format) shows the layout of the
+//! Read [`Journal`] first: it is a shard's handle, and `member` is its state. The [`Ring`] is the part that all shards share: `frames` and
+//! `writer` are its group commit. `settle` writes the segments, and `checkpoint` syncs them and frees journal files. `aside` saves records
+//! whose segment cannot be written. [`replay()`] is the start after a crash. [`format`](mod@format) shows the layout of the
 //! files, and [`scan`] finds the frames of a file.
 //!
-//! `erase` overwrites frames whose records were deleted.
+//! `erase` overwrites frames whose records were deleted. `external` keeps the files on a disk of their own.
 //!
 //! ```text
 //! append -> group (memory) -> frame (O_DIRECT, RWF_DSYNC) -> durable: commit resolves
@@ -22,29 +22,35 @@ mod contents;
 mod durable_ends;
 mod erase;
 mod error;
+mod external;
 mod files;
 pub mod format;
+mod frames;
 mod group;
 mod growth;
 mod handle;
 mod journaled;
+mod member;
 mod moved;
 mod owner;
-pub mod replay;
+mod replay;
+mod ring;
 mod ring_file;
 pub mod scan;
 mod settle;
-mod shared;
 mod target;
+mod wakeup;
 mod writer;
 
 pub use aside::has_any as has_records_aside;
 pub use config::JournalConfig;
 pub use error::JournalError;
 pub(crate) use error::JournalFault;
-pub use files::{FILE_EXTENSION, JOURNAL_DIR, remove_surplus, shard_dir};
-pub use handle::Journal;
+pub(crate) use external::remove as remove_external;
+pub use external::{external_dir, linked_from};
+pub use files::{FILE_EXTENSION, JOURNAL_DIR, remove_surplus, ring_dir};
+pub use handle::{Journal, JournalMetrics};
 pub use journaled::{Journaled, JournaledBatch};
 pub use owner::{Owner, Owners};
 pub use replay::{Loss, Replayed, replay, resume};
-pub use shared::JournalMetrics;
+pub use ring::Ring;

@@ -19,6 +19,7 @@
 //! | older blocks, zeros, frames of another journal | end of the file | sequences and journal ids never repeat |
 //! | damaged file header, and a frame behind it | refuse to start, name the file | the frame's journal is unknown |
 //! | newer format version | refuse to start | |
+//! | link to a journal on another disk | see `external` | |
 //!
 //! A frame is acknowledged only when all frames before it are durable. Its trailer says which ones were when it was written.
 //! `durable_ends` has the proofs that the records of a partition were durable.
@@ -36,6 +37,7 @@ use super::aside::{self, AsideWriter};
 use super::contents::{Contents, Receipts, journal_files, list};
 use super::durable_ends::DurableEnds;
 use super::error::JournalError;
+use super::external::{self, Found};
 use super::files::{self, JOURNAL_DIR};
 use super::format::Entry;
 use super::moved;
@@ -95,7 +97,7 @@ pub(super) enum Destination {
     Nowhere,
 }
 
-/// Replays all journals of a log directory, however many shards the last run had, and invalidates them. Blocking. Call it
+/// Replays all journals of a log directory, however many the last run had, and invalidates them. Blocking. Call it
 /// under the directory's lock, before any log of the directory is opened.
 pub fn replay(log_dir: &Path, owners: impl Owners) -> Result<Replayed, JournalError> {
     let root = log_dir.join(JOURNAL_DIR);
@@ -131,10 +133,17 @@ fn replay_and_retire(
     mut journals: Vec<PathBuf>,
     owners: &impl Owners,
 ) -> Result<Replayed, JournalError> {
+    let found = external::find(log_dir)?;
+    let external = match &found {
+        Found::At(dir) => Some((dir, external::lock_dir(dir)?)),
+        Found::Unused | Found::Lost => None,
+    };
+    journals.extend(external.as_ref().map(|(dir, _)| dir.to_path_buf()));
     // If two directories have entries of a partition, the broker has moved it, and those of this directory are the newer ones.
     journals.sort_by_key(|dir| moved::is_handed_over(dir));
     let open = |key, receipts: &[Receipt]| destination(log_dir, key, owners, receipts);
     let (mut replayed, to_void) = replay_into_segments(log_dir, &journals, open)?;
+    replayed.frames_lost += u64::from(matches!(found, Found::Lost));
     for (key, loss) in replayed.lost.clone() {
         if planted::is(Bug::LossForgotten) {
             break;
@@ -144,9 +153,12 @@ fn replay_and_retire(
         wait_if_full(key, stored, &mut replayed)?;
     }
     let replayed = unless_waiting(replayed)?;
-    for path in to_void {
-        files::retire(&path)?;
+    // The removal of its link invalidates a journal on another disk at once.
+    let external_dir = external.map(|(dir, _lock)| dir.as_path());
+    for path in to_void.iter().filter(|path| path.parent() != external_dir) {
+        files::retire(path)?;
     }
+    external::remove(log_dir)?;
     for dir in journals.iter().filter(|dir| moved::is_handed_over(dir)) {
         aside::forget(dir)?;
     }

@@ -6,7 +6,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use super::shared::Shared;
+use super::member::Member;
 
 /// Delay before bytes in memory are written to the segment file. Longer: fewer writes, and a longer replay after a
 /// kill. A guess.
@@ -14,19 +14,19 @@ pub(super) const SETTLE_AFTER: Duration = Duration::from_millis(200);
 /// Logs written in a row before other tasks get a turn; about 5 us each.
 const LOGS_PER_TURN: usize = 16;
 
-/// Runs until the journal is closed or fails.
-pub(super) async fn run(shared: Rc<Shared>) {
+/// Runs until the shard leaves the journal, or the journal fails.
+pub(super) async fn run(member: Rc<Member>) {
     loop {
-        if shared.state.borrow().is_closing || shared.fault().is_some() {
+        if member.has_ended() {
             return;
         }
-        let count = shared.state.borrow().unsettled.len();
+        let count = member.unsettled.borrow().len();
         if count == 0 {
-            shared.unwritten.notified().await;
+            member.unwritten.notified().await;
             continue;
         }
-        let unwritten_before = shared.state.borrow().unwritten_bytes;
-        let is_urgent = || shared.state.borrow().unwritten_bytes > shared.config.unwritten_bytes_max / 2;
+        let unwritten_before = member.unwritten_bytes.get();
+        let is_urgent = || member.unwritten_bytes.get() > member.ring.config.unwritten_bytes_max / 2;
         let was_urgent = is_urgent();
         // The turns are spread over the delay. In a row, those of 1,000 logs would take half of the core for 40 ms.
         let turns = count.div_ceil(LOGS_PER_TURN);
@@ -39,17 +39,18 @@ pub(super) async fn run(shared: Rc<Shared>) {
             } else {
                 // Do not wait for `unwritten`: the first append after a round signals it, and the next round would start
                 // at once.
-                let _rung_or_not = reactor::timeout(wait, shared.pressure.notified()).await;
+                let _rung_or_not = reactor::timeout(wait, member.pressure.notified()).await;
             }
-            let waiting = shared.state.borrow().unsettled.len();
+            let waiting = member.unsettled.borrow().len();
             for _ in 0..waiting.div_ceil(turns).min(LOGS_PER_TURN) {
-                let log = shared.state.borrow_mut().unsettled.pop_front();
+                let log = member.unsettled.borrow_mut().pop_front();
                 if let Some(log) = log.and_then(|log| log.upgrade()) {
                     log.settle_in_turn();
                 }
             }
+            member.count_active_logs();
         }
-        let went_nowhere = shared.state.borrow().unwritten_bytes >= unwritten_before;
+        let went_nowhere = member.unwritten_bytes.get() >= unwritten_before;
         if was_urgent && went_nowhere {
             reactor::sleep(SETTLE_AFTER).await; // the disk is full, and faster retries free no space
         }

@@ -31,7 +31,6 @@ use super::file_name::LEADER_EPOCH_CHECKPOINT;
 use super::flush::{Flush, FlushError};
 use super::flush_state::Taken;
 use super::handle::{Inner, Log};
-use super::segment_syncs::SegmentSyncs;
 use super::segment_write::SegmentWrite;
 use super::state::State;
 use super::synced_segments;
@@ -331,7 +330,11 @@ const AIDED_BY_CHECKPOINT_BYTES: u64 = 4 << 20;
 /// the sync for the others.
 async fn flush_loop(inner: Rc<Inner>) {
     loop {
-        let slot = inner.slot_for_write().await;
+        let port = inner.state.borrow().journal.clone();
+        let slot = match &port {
+            Some(port) => Some(inner.slot_for_write(&port.journal).await),
+            None => None,
+        };
         let has_receipt = inner.write_with_receipt().await;
         if has_receipt {
             inner.synced.notify_waiters();
@@ -340,6 +343,7 @@ async fn flush_loop(inner: Rc<Inner>) {
         // Boxed, so that the task of a write with a receipt stays small.
         let is_put_off = needs_sync && !Box::pin(sync_once(&inner)).await;
         drop(slot);
+        port.inspect(|port| port.journal.syncs_changed().notify_waiters());
         if is_put_off {
             inner.synced.notify_waiters(); // the file is free again
             reactor::sleep(ROOM_RETRY).await;
@@ -355,8 +359,6 @@ async fn flush_loop(inner: Rc<Inner>) {
 
 /// Runs a whole sync. Returns `false` if a resource was short, and it must run again.
 async fn sync_once(inner: &Rc<Inner>) -> bool {
-    let port = inner.state.borrow().journal.clone();
-    let syncs = port.as_ref().map(|port| port.journal.segment_syncs());
     if !inner.switch_files().await {
         return false;
     }
@@ -374,11 +376,7 @@ async fn sync_once(inner: &Rc<Inner>) -> bool {
     match flush {
         Ok(flush) => {
             let cache = inner.state.borrow().record_cache().cloned();
-            let running = syncs.filter(|_| flush.write.is_some()).map(SegmentSyncs::begin);
             let (flush, result) = flush.run(cache.as_ref()).await;
-            if let Some(running) = running {
-                running.end();
-            }
             let is_put_off = inner.is_put_off(flush, result);
             inner.report_cached();
             !is_put_off

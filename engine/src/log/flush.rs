@@ -281,6 +281,11 @@ impl SlowSyncs {
             .saturating_add_signed(if took > QUICK_SYNC_MAX { 1 } else { -1 });
     }
 
+    /// Adds the fsyncs that another thread has counted from `before` to `after`.
+    pub(crate) fn add_change(&mut self, before: SlowSyncs, after: SlowSyncs) {
+        self.0 = (self.0 + after.0).saturating_sub(before.0);
+    }
+
     pub(crate) fn are_too_many(self) -> bool {
         self.0 >= SLOW_SYNCS_MAX
     }

@@ -1,32 +1,32 @@
 //! The log of one partition: append, read, commit, recovery, retention and compaction, in Kafka's file layout.
 //!
-//! Read in this order: [`Log`] is the handle and states the contract. [`append`](mod@append) and `commit`
-//! are the write path, [`read`](mod@read) is the read path, and [`recovery`] starts a log.
+//! Read in this order: [`Log`] is the handle and states the contract. `append` and `commit`
+//! are the write path, `read` is the read path, and `recovery` starts a log. The public modules are the formats of its files.
 //!
 //! A log may keep its old records in a bucket, see [`tier`].
 //!
 //! Invariants: log start <= last stable offset <= high watermark <= end offset. Offsets and leader epochs only grow.
 //! Committed records survive a power failure, except with [`Durability::PageCache`].
 
-pub mod append;
-pub mod check;
+pub(crate) mod append;
+pub(crate) mod check;
 pub mod checkpoint;
-pub mod close;
+pub(crate) mod close;
 pub(crate) mod commit;
-pub mod compaction;
-pub mod config;
+pub(crate) mod compaction;
+pub(crate) mod config;
 mod confirm;
-pub mod damage;
-pub(crate) mod disk_speed;
-pub mod durable_start;
+pub(crate) mod damage;
+pub(crate) mod disk_load;
+pub(crate) mod durable_start;
 pub mod epoch_cache;
-pub mod fault;
+pub(crate) mod fault;
 pub mod file_name;
 pub(crate) mod flush;
 mod flush_state;
 pub(crate) mod handle;
-pub mod integrity;
-pub mod leftovers;
+pub(crate) mod integrity;
+pub(crate) mod leftovers;
 mod mirrored;
 mod notes;
 pub mod offset_index;
@@ -37,15 +37,15 @@ pub(crate) mod producer_recovery;
 pub mod producer_snapshot;
 pub mod producer_state;
 mod purge;
-pub mod read;
+pub(crate) mod read;
 mod read_from;
 mod readers;
 mod recent;
 mod record_cache;
-pub mod recovery;
+pub(crate) mod recovery;
 mod recovery_aids;
-pub mod retention;
-pub mod reuse;
+pub(crate) mod retention;
+pub(crate) mod reuse;
 mod roll;
 mod room;
 pub(crate) mod route;
@@ -53,7 +53,7 @@ pub mod scrub;
 mod seamless;
 mod segment;
 mod segment_index;
-pub(crate) mod segment_syncs;
+mod segment_syncs;
 mod segment_write;
 pub(crate) mod set_aside;
 mod settle;
@@ -66,17 +66,19 @@ mod tail;
 mod tail_cache;
 pub mod tier;
 pub mod time_index;
-pub mod time_lookup;
+pub(crate) mod time_lookup;
 mod transaction_checksums;
 pub mod transaction_index;
 mod trash;
-pub mod truncate;
-pub mod window;
+pub(crate) mod truncate;
+pub(crate) mod window;
+mod write_slots;
 
 pub use append::{AppendContext, AppendError, Appended};
 pub use check::{CheckStart, CheckedSegment, check_segment};
 pub use compaction::{CompactError, Compacted};
 pub use config::{CleanupPolicy, Durability, LogConfig};
+pub use damage::{Damage, DamageAt};
 pub use fault::{DiskFault, FaultScope, is_disk_failure, is_disk_full};
 pub use handle::{DeleteRecordsError, FollowerAppendError, Log, ProducerInfo};
 pub use integrity::Flaw;
@@ -89,8 +91,10 @@ pub use record_cache::{CacheMetrics, RecordCache};
 pub use recovery::{OpenError, OpenState, RecoveryReport, TailFindings, Truncation};
 pub use retention::Retained;
 pub use reuse::ReuseSpace;
+pub use reuse::length::Length as ReusedLength;
 pub use scrub::{LostMarkers, Patch, PatchProgress, ScrubRules, Scrubbed};
 pub use tier::{RemotePart, Tiering, UploadSource};
 pub use time_lookup::TimestampOffset;
 pub use transaction_index::AbortedTransaction;
 pub use truncate::TruncateError;
+pub use window::ScanError;

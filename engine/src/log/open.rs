@@ -25,7 +25,7 @@ impl Log {
     /// Opens the log in `dir`, a directory named `topic-partition`, and creates the directory if it is missing. The
     /// caller holds the lock of the data directory.
     ///
-    /// With a journal, commits wait for the journal. It must be that of the directory and shard, and it needs a
+    /// With a journal, commits wait for the journal. It must be this shard's handle for the directory, and it needs a
     /// `partition.metadata` file to identify the topic. Without a journal, commits sync the segment.
     ///
     /// The high watermark starts at the local log start. The caller knows the real one, and sets it.

@@ -84,7 +84,7 @@ impl State {
         let journal = &self.journal.as_ref()?.journal;
         let is_worth = match self.active.reused {
             Some(_) => unwritten > 0,
-            None => journal.writes_directly(unwritten, self.active.tail.backlog_bytes()),
+            None => journal.writes_directly(unwritten),
         };
         if !is_worth || !self.is_written_directly() {
             return None;
@@ -197,7 +197,7 @@ impl State {
             let (file, journal) = (file.clone(), port.journal.clone());
             self.active.write_back = Some(reactor::spawn(async move {
                 if let Err(error) = file.write_back(from..to).await {
-                    journal.shared.fail("write back", error);
+                    journal.give_up("write back", error);
                 }
             }));
         } else {

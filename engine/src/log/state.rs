@@ -97,20 +97,10 @@ impl ActiveSegment {
 }
 
 /// The journal of the log's directory and shard, and the log's partition in it.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(crate) struct JournalPort {
     pub(crate) journal: Journal,
     pub(crate) partition: TopicIdPartition,
-}
-
-impl std::fmt::Debug for JournalPort {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(
-            f,
-            "JournalPort({}-{})",
-            self.partition.topic_id, self.partition.partition
-        )
-    }
 }
 
 /// Work that needs the log's handle, which does it when the state is no longer borrowed.
@@ -315,8 +305,7 @@ impl State {
             && let Some(port) = &self.journal
         {
             port.journal
-                .shared
-                .fail(fault.operation, io::Error::other(fault.source.to_string()));
+                .give_up(fault.operation, io::Error::other(fault.source.to_string()));
         }
         self.fault = Some(fault.clone());
         fault

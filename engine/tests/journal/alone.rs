@@ -99,9 +99,7 @@ async fn open_simulated() -> (Journal, Log) {
     disk::create_dir_all(dir).unwrap();
     let metadata = partition_metadata::encode(topic_id("t"));
     disk::write_atomic(&dir.join("partition.metadata"), metadata.as_bytes()).unwrap();
-    let journal = Journal::open(Path::new("/data"), 0, small_journal())
-        .await
-        .unwrap();
+    let journal = Journal::open(Path::new("/data"), small_journal()).await.unwrap();
     let opened = Log::open(dir, Rc::new(config()), OpenState::default(), Some(&journal)).await;
     (journal, opened.unwrap().0)
 }

@@ -36,7 +36,7 @@ fn close_all(is_prepared: bool) -> (Vec<KeptFile>, u64) {
     let machine = SimDisk::new();
     let outcome = run(&machine, SimConfig::new(1), async {
         disk::create_dir_all(Path::new(LOG_DIR)).unwrap();
-        let journal = Journal::open(Path::new(LOG_DIR), 0, JournalConfig::default())
+        let journal = Journal::open(Path::new(LOG_DIR), JournalConfig::default())
             .await
             .unwrap();
         let mut logs = Vec::new();

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use engine::batch::BatchBuilder;
-use engine::journal::{Journal, JournalConfig, Owner, Replayed, remove_surplus, replay, shard_dir};
+use engine::journal::{Journal, JournalConfig, Owner, Replayed, remove_surplus, replay, ring_dir};
 use engine::log::{CleanupPolicy, Log, LogConfig, OpenState, partition_metadata};
 use engine::replica::FetchPosition;
 use reactor::disk;
@@ -37,7 +37,7 @@ fn until_power_cut(disk: &SimDisk, main: impl Future<Output = ()>) {
 }
 
 /// With the broker's intervals.
-async fn journal(shard: u32) -> Journal {
+async fn journal() -> Journal {
     disk::create_dir_all(Path::new(LOG_DIR)).unwrap();
     let config = JournalConfig {
         file_bytes: 512 << 10,
@@ -45,7 +45,7 @@ async fn journal(shard: u32) -> Journal {
         checkpoint_bytes: 1 << 20,
         ..JournalConfig::default()
     };
-    Journal::open(Path::new(LOG_DIR), shard, config).await.unwrap()
+    Journal::open(Path::new(LOG_DIR), config).await.unwrap()
 }
 
 fn dir(topic: &str) -> PathBuf {
@@ -84,8 +84,13 @@ async fn produce_value(log: &Log, value: &[u8]) {
     produce(log, builder.build().unwrap()).await;
 }
 
+/// Earlier releases had a journal for each shard.
+fn shard_dir(shard: u32) -> PathBuf {
+    ring_dir(Path::new(LOG_DIR)).with_file_name(format!("shard-{shard}"))
+}
+
 fn has_secret(disk: &SimDisk, shard: u32) -> bool {
-    let dir = shard_dir(Path::new(LOG_DIR), shard);
+    let dir = shard_dir(shard);
     disk.names(&dir).iter().any(|name| {
         let bytes = disk.durable(&dir.join(name)).unwrap_or_default();
         let mut blocks = bytes.chunks(4096).filter(|block| **block != [0; 4096]);
@@ -147,7 +152,7 @@ fn deleted_records_leave_the_journal_and_all_others_stay() {
         for appends in [0, 40] {
             let disk = SimDisk::new();
             until_power_cut(&disk, async {
-                let journal = journal(0).await;
+                let journal = journal().await;
                 let (deleted, kept) = (
                     log("deleted", Some(&journal)).await,
                     log("kept", Some(&journal)).await,
@@ -171,7 +176,7 @@ fn deleted_records_leave_the_journal_and_all_others_stay() {
                         operations,
                         "an idle journal writes after {how:?}"
                     );
-                    assert_eq!(disk.names(&shard_dir(Path::new(LOG_DIR), 0)).len(), 1);
+                    assert_eq!(disk.names(&ring_dir(Path::new(LOG_DIR))).len(), 1);
                 }
                 produce_value(&kept, b"last").await;
             });
@@ -193,7 +198,7 @@ fn a_busy_ring_overwrites_deleted_records_by_itself() {
     let operations = |deletes: bool| {
         let disk = SimDisk::new();
         simulated(&disk, async {
-            let journal = journal(0).await;
+            let journal = journal().await;
             let log = log("kept", Some(&journal)).await;
             produce_value(&log, SECRET).await;
             if deletes {
@@ -216,19 +221,18 @@ fn a_busy_ring_overwrites_deleted_records_by_itself() {
 fn the_journals_of_the_last_run_lose_their_records() {
     let disk = SimDisk::new();
     until_power_cut(&disk, async {
-        for shard in 0..2 {
-            let log = log(&format!("deleted{shard}"), Some(&journal(shard).await)).await;
-            produce_value(&log, SECRET).await;
-        }
+        produce_value(&log("deleted1", Some(&journal().await)).await, SECRET).await;
+        disk::rename(&shard_dir(0), &shard_dir(1)).unwrap();
+        produce_value(&log("deleted0", Some(&journal().await)).await, SECRET).await;
     });
     simulated(&disk, async {
-        remove_surplus(Path::new(LOG_DIR), 1).expect_err("it was not replayed");
+        remove_surplus(Path::new(LOG_DIR), &JournalConfig::default()).expect_err("it was not replayed");
         start();
         assert!(has_secret(&disk, 0) && has_secret(&disk, 1));
-        remove_surplus(Path::new(LOG_DIR), 1).unwrap();
-        let _journal = journal(0).await;
+        remove_surplus(Path::new(LOG_DIR), &JournalConfig::default()).unwrap();
+        let _journal = journal().await;
         reactor::sleep(ERASED_WITHIN).await;
-        assert!(!has_secret(&disk, 0) && !disk::exists(&shard_dir(Path::new(LOG_DIR), 1)));
+        assert!(!has_secret(&disk, 0) && !disk::exists(&shard_dir(1)));
     });
 }
 
@@ -242,7 +246,7 @@ pub fn an_erasure_cut_off_anywhere_brings_nothing_back() {
             ..SimConfig::new(1)
         };
         run(disk, config, async {
-            let journal = journal(0).await;
+            let journal = journal().await;
             let log = log("kept", Some(&journal)).await;
             // More than one write of zeros takes.
             for _ in 0..70 {
@@ -284,7 +288,7 @@ pub fn a_torn_write_to_a_rewound_file_brings_nothing_back() {
             ..SimConfig::new(seed)
         };
         run(disk, config, async {
-            let journal = journal(0).await;
+            let journal = journal().await;
             let (cut, other) = (
                 log("kept", Some(&journal)).await,
                 log("other", Some(&journal)).await,
@@ -341,7 +345,7 @@ pub fn a_torn_write_to_the_only_file_brings_nothing_back() {
                 ..JournalConfig::default()
             };
             disk::create_dir_all(Path::new(LOG_DIR)).unwrap();
-            let journal = Journal::open(Path::new(LOG_DIR), 0, one_file).await.unwrap();
+            let journal = Journal::open(Path::new(LOG_DIR), one_file).await.unwrap();
             disk.set_limit(Some(1 << 20));
             let (cut, other) = (
                 log("kept", Some(&journal)).await,
@@ -355,7 +359,7 @@ pub fn a_torn_write_to_the_only_file_brings_nothing_back() {
             }
             let before = disk.operations();
             produce(&other, batch(1, 35_000, None)).await;
-            assert_eq!(disk.names(&shard_dir(Path::new(LOG_DIR), 0)).len(), 1);
+            assert_eq!(disk.names(&ring_dir(Path::new(LOG_DIR))).len(), 1);
             before..disk.operations()
         })
     };
@@ -381,7 +385,7 @@ pub fn a_torn_write_to_the_only_file_brings_nothing_back() {
 pub fn a_synced_log_start_survives_a_power_cut() {
     let disk = SimDisk::new();
     until_power_cut(&disk, async {
-        let log = log("kept", Some(&journal(0).await)).await;
+        let log = log("kept", Some(&journal().await)).await;
         produce(&log, batch(20, 10, None)).await;
         for (before, start) in [(0, 5), (5, 15)] {
             log.delete_records_before(Offset(start)).unwrap();
@@ -476,7 +480,7 @@ fn the_active_segment_of_an_idle_log_is_compacted_after_the_maximum_lag() {
 fn a_disk_error_in_a_roll_by_retention_takes_the_directory_offline() {
     let disk = SimDisk::new();
     simulated(&disk, async {
-        let journal = journal(0).await;
+        let journal = journal().await;
         let log = log("kept", Some(&journal)).await;
         produce(&log, batch(3, 10, None)).await;
         log.sync().await.unwrap();

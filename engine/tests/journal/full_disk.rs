@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use engine::directory::{DataDirectory, PartitionCheckpoint};
-use engine::journal::{Journal, JournalConfig, JournalError, Owner, Replayed, replay, resume, shard_dir};
+use engine::journal::{Journal, JournalConfig, JournalError, Owner, Replayed, replay, resume, ring_dir};
 use engine::log::{Log, LogConfig, OpenState, TruncateError, partition_metadata};
 use reactor::disk;
 use reactor::sim::{Halt, Outcome, SimConfig, SimDisk};
@@ -45,7 +45,8 @@ fn dir(topic: &str) -> PathBuf {
 }
 
 async fn open_journal(config: JournalConfig) -> Journal {
-    Journal::open(Path::new(LOG_DIR), 0, config).await.unwrap()
+    reactor::disk::create_dir_all(Path::new(LOG_DIR)).unwrap();
+    Journal::open(Path::new(LOG_DIR), config).await.unwrap()
 }
 
 async fn create(topic: &str, journal: Option<&Journal>) -> Log {
@@ -100,7 +101,7 @@ fn a_journal_that_may_not_grow_reuses_its_only_file() {
             produce(&log, batch(1, 1000, None)).await;
         }
         assert_eq!(journal.metrics().entries, 100);
-        assert_eq!(machine.names(&shard_dir(Path::new(LOG_DIR), 0)).len(), 1);
+        assert_eq!(machine.names(&ring_dir(Path::new(LOG_DIR))).len(), 1);
     });
     boot(&machine, async {
         assert_eq!(replay_all().unwrap().batches_without_place, 0);

@@ -11,9 +11,9 @@ const MIB: u64 = 1 << 20;
 fn large_journal() -> JournalConfig {
     JournalConfig {
         file_bytes: 16 * MIB,
-        direct_bytes: 1 << 20,
-        direct_behind_bytes: 1 << 20,
-        direct_backlog_bytes: u64::MAX,
+        segment_min_batch_bytes: 1 << 20,
+        large_batch_bytes: 1 << 20,
+        behind_min_waiting_bytes: u64::MAX,
         group_bytes_max: 1 << 20,
         ..lazy_journal()
     }

@@ -56,7 +56,7 @@ fn after_a_cut() -> SimDisk {
     let machine = disk.clone();
     let outcome = run(&disk, SimConfig::new(7), async move {
         create_log_dir();
-        let journal = Journal::open(Path::new(LOG_DIR), 0, two_files()).await.unwrap();
+        let journal = Journal::open(Path::new(LOG_DIR), two_files()).await.unwrap();
         let log = open(config(), Some(&journal)).await;
         for _ in 0..16 {
             produce(&log, batch(1, 900, None)).await;
@@ -123,7 +123,7 @@ fn records_behind_a_reset_in_the_same_frame_are_replayed() {
     let machine = disk.clone();
     let outcome = run(&disk, SimConfig::new(7), async move {
         create_log_dir();
-        let journal = Journal::open(Path::new(LOG_DIR), 0, two_files()).await.unwrap();
+        let journal = Journal::open(Path::new(LOG_DIR), two_files()).await.unwrap();
         let log = open(config(), Some(&journal)).await;
         produce(&log, batch(1, 900, None)).await;
         journal.checkpoint().await;
@@ -195,7 +195,7 @@ pub fn a_batch_is_not_acknowledged_before_the_journal_has_the_earlier_ones() {
                 group_bytes_max: 4 << 10,
                 ..two_files()
             };
-            let journal = Journal::open(Path::new(LOG_DIR), 0, one_batch_per_write)
+            let journal = Journal::open(Path::new(LOG_DIR), one_batch_per_write)
                 .await
                 .unwrap();
             let log = open(config(), Some(&journal)).await;

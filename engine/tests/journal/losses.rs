@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::io;
 
-use engine::journal::{Loss, Owner, Owners, Replayed, replay, shard_dir};
+use engine::journal::{Loss, Owner, Owners, Replayed, replay, ring_dir};
 use engine::log::OpenState;
 use types::{Offset, TopicIdPartition};
 
@@ -101,7 +101,7 @@ fn a_damaged_frame_is_lost_if_a_later_one_says_that_it_was_durable() {
         }
         for (frame, expected) in [(1, (1, Some((0, 3)))), (2, (1, Some((1, 3)))), (3, (0, None))] {
             let damaged = directory.crash();
-            let file = shard_dir(damaged.path(), 0).join("00000000.journal");
+            let file = ring_dir(damaged.path()).join("00000000.journal");
             let mut bytes = std::fs::read(&file).unwrap();
             bytes[frame * 4096 + 100] ^= 1;
             std::fs::write(&file, bytes).unwrap();

@@ -2,7 +2,7 @@
 
 use engine::planted::{Bug, assert_fails_with};
 
-use super::{deletion, handled, interrupted, losses, replay, reuse};
+use super::{deletion, handled, interrupted, losses, own_disk, replay, reuse, shards};
 
 #[test]
 fn each_planted_bug_fails_its_schedule() {
@@ -14,6 +14,18 @@ fn each_planted_bug_fails_its_schedule() {
             ),
             Bug::JournalAcknowledgedOutOfOrder => (
                 interrupted::a_batch_is_not_acknowledged_before_the_journal_has_the_earlier_ones,
+                "acknowledged records are lost",
+            ),
+            Bug::JoinedShardIgnored => (
+                shards::a_shard_that_joins_during_a_checkpoint_keeps_its_frames,
+                "acknowledged records are lost",
+            ),
+            Bug::BlockedShardKeepsSlots | Bug::BlockedShardFillsJournal => (
+                shards::a_blocked_shard_stops_no_commit_of_another,
+                "a commit waits for another shard",
+            ),
+            Bug::MissingJournalIgnored | Bug::OutdatedJournalReplayed => (
+                own_disk::a_start_refuses_a_journal_that_is_not_the_last_one,
                 "acknowledged records are lost",
             ),
             Bug::JournalVoidedByName => (

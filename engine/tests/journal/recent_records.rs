@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use engine::journal::{Journal, JournalConfig};
+use engine::journal::{Journal, JournalConfig, Ring};
 use engine::log::{Log, LogConfig, OpenState, Prefer, ReadFrom, ReaderId, RecordCache, partition_metadata};
 use reactor::sim::{self, Outcome, SimConfig, SimDisk};
 use reactor::{SendChunk, disk, sleep};
@@ -36,13 +36,8 @@ fn on_shard(cache_bytes: u64, test: impl AsyncFnOnce(Shard)) {
         let limit = Arc::new(AtomicU64::new(cache_bytes * SHARD_COUNT));
         let attainable = Arc::new(AtomicU64::new(cache_bytes * SHARD_COUNT));
         let cache = RecordCache::growing(limit.clone(), attainable, SHARD_COUNT as usize);
-        let config = JournalConfig {
-            cache: cache.clone(),
-            ..with_cache(&limit).1
-        };
         disk::create_dir_all(Path::new("/logs")).expect("a directory");
-        let journal = Journal::open(Path::new("/logs"), 0, config).await;
-        let journal = journal.expect("a journal");
+        let journal = journal_in(Path::new("/logs"), bypassed_journal(), &cache).await;
         test(Shard {
             cache,
             limit,
@@ -131,16 +126,18 @@ async fn replicate_large(log: &Log) {
     log.set_high_watermark(log.end_offset());
 }
 
-/// A cache of so many bytes, and a journal that leaves large batches to the segments.
-fn with_cache(limit: &Arc<AtomicU64>) -> (RecordCache, JournalConfig) {
-    let cache = RecordCache::new(limit.clone(), 1);
-    let config = JournalConfig {
-        direct_bytes: 2_000,
-        direct_write_bytes: 1,
-        cache: cache.clone(),
+/// Leaves large batches to the segments.
+fn bypassed_journal() -> JournalConfig {
+    JournalConfig {
+        segment_min_batch_bytes: 2_000,
+        direct_write_min_bytes: 1,
         ..small_journal()
-    };
-    (cache, config)
+    }
+}
+
+async fn journal_in(log_dir: &Path, config: JournalConfig, cache: &RecordCache) -> Journal {
+    let ring = Ring::open(log_dir, config).await.expect("a journal");
+    Journal::join(&ring, cache.clone()).expect("an open journal")
 }
 
 /// Batches of 2,500 bytes each, in several segments.
@@ -408,9 +405,9 @@ fn a_consumer_that_arrives_reads_the_newest_records_from_memory() {
     // Otherwise it reads the disk while producers write to it, and both are slow.
     run(async {
         let limit = Arc::new(AtomicU64::new(1 << 20));
-        let (cache, journal) = with_cache(&limit);
+        let cache = RecordCache::new(limit.clone(), 1);
         let directory = Directory::new();
-        let journal = directory.journal_with(journal).await;
+        let journal = journal_in(directory.path(), bypassed_journal(), &cache).await;
         let log = directory.log("t", config(), &journal).await;
         fill(&log, 60).await;
         assert!(log.segment_count() > 2);
@@ -441,9 +438,9 @@ fn no_reader_skips_a_record_when_memory_drops_others() {
     // A segment is closed with a batch that the cache has not counted. Then another log needs the memory. If a later batch
     // were dropped before the uncounted one, readers and followers would skip it.
     run(async {
-        let (_, journal) = with_cache(&Arc::new(AtomicU64::new(80_000)));
+        let cache = RecordCache::new(Arc::new(AtomicU64::new(80_000)), 1);
         let directory = Directory::new();
-        let journal = directory.journal_with(journal).await;
+        let journal = journal_in(directory.path(), bypassed_journal(), &cache).await;
         let (log, other) = (
             directory.log("t", config(), &journal).await,
             directory.log("other", config(), &journal).await,
@@ -504,9 +501,9 @@ fn a_log_that_leads_again_gets_all_of_the_memory() {
 fn deleted_records_leave_the_memory_before_older_ones() {
     // A busy topic with a short retention filled the memory with records that nobody could read.
     run(async {
-        let (cache, journal) = with_cache(&Arc::new(AtomicU64::new(1 << 20)));
+        let cache = RecordCache::new(Arc::new(AtomicU64::new(1 << 20)), 1);
         let directory = Directory::new();
-        let journal = directory.journal_with(journal).await;
+        let journal = journal_in(directory.path(), bypassed_journal(), &cache).await;
         let (older, short) = (
             directory.log("older", config(), &journal).await,
             directory.log("short", config(), &journal).await,
@@ -535,9 +532,9 @@ fn deleted_records_leave_the_memory_before_older_ones() {
 fn a_reader_that_must_keep_no_memory_gets_the_same_records_from_the_files() {
     // Otherwise responses that nobody reads keep records that the cache has dropped.
     run(async {
-        let (cache, journal) = with_cache(&Arc::new(AtomicU64::new(1 << 20)));
+        let cache = RecordCache::new(Arc::new(AtomicU64::new(1 << 20)), 1);
         let directory = Directory::new();
-        let journal = directory.journal_with(journal).await;
+        let journal = journal_in(directory.path(), bypassed_journal(), &cache).await;
         let log = directory.log("t", config(), &journal).await;
         fill(&log, 60).await;
         let (mut from, mut read) = (Offset(0), Vec::new());
@@ -565,9 +562,9 @@ fn a_compacted_log_keeps_no_old_records_in_memory() {
     // Compaction removes aborted records together with the list of aborted transactions. Readers of committed records
     // would then get them from memory.
     run(async {
-        let (cache, journal) = with_cache(&Arc::new(AtomicU64::new(1 << 20)));
+        let cache = RecordCache::new(Arc::new(AtomicU64::new(1 << 20)), 1);
         let directory = Directory::new();
-        let journal = directory.journal_with(journal).await;
+        let journal = journal_in(directory.path(), bypassed_journal(), &cache).await;
         let compacted = LogConfig {
             cleanup_policy: engine::log::CleanupPolicy {
                 compact: true,
@@ -586,14 +583,13 @@ fn memory_is_reused_within_the_limit_and_a_slow_reader_keeps_its_bytes() {
     // A response may wait in a connection for minutes, while the cache reuses its memory many times.
     const LIMIT: u64 = 32 << 20;
     run(async {
-        let (cache, journal) = with_cache(&Arc::new(AtomicU64::new(LIMIT)));
+        let cache = RecordCache::new(Arc::new(AtomicU64::new(LIMIT)), 1);
         let directory = Directory::new();
-        let journal = directory
-            .journal_with(JournalConfig {
-                unwritten_bytes_max: 64 << 20,
-                ..journal
-            })
-            .await;
+        let roomy = JournalConfig {
+            unwritten_bytes_max: 64 << 20,
+            ..bypassed_journal()
+        };
+        let journal = journal_in(directory.path(), roomy, &cache).await;
         let log = directory.log("t", LogConfig::default(), &journal).await;
         fill(&log, 1).await;
         let first = bytes(&log);

@@ -273,7 +273,7 @@ fn flipped_bits_in_a_journal_lose_nothing_that_segments_have() {
         let expected = bytes(&log);
         settled(&directory, "t", expected.len()).await;
         let whole = directory.crash();
-        let dir = engine::journal::shard_dir(whole.path(), 0);
+        let dir = engine::journal::ring_dir(whole.path());
         let name = std::fs::read_dir(dir)
             .unwrap()
             .next()
@@ -282,7 +282,7 @@ fn flipped_bits_in_a_journal_lose_nothing_that_segments_have() {
             .file_name();
         for position in [4096 + 100, 3 * 4096 + 10, 9 * 4096 + 60] {
             let crash = whole.crash();
-            let file = engine::journal::shard_dir(crash.path(), 0).join(&name);
+            let file = engine::journal::ring_dir(crash.path()).join(&name);
             let mut bytes = std::fs::read(&file).unwrap();
             bytes[position] ^= 4;
             std::fs::write(&file, bytes).unwrap();

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use engine::batch::{BatchBuilder, Batches, Limits, Origin, assign, validate};
 use engine::journal::{Journal, JournalConfig, Owner, replay};
-use engine::log::reuse::length::Length;
+use engine::log::ReusedLength;
 use engine::log::{AppendContext, Durability, Log, LogConfig, OpenState, ReuseSpace, partition_metadata};
 use reactor::disk::{self, DurableBy};
 use reactor::sim::{Halt, HaltAfter, Outcome, SimConfig, SimDisk, run};
@@ -87,13 +87,13 @@ impl Busy {
         let space = ReuseSpace::new(None);
         let config = JournalConfig {
             file_bytes: 64 << 10,
-            direct_bytes: 2_000,
-            direct_write_bytes: 1,
-            receipt_bytes: 2_000,
+            segment_min_batch_bytes: 2_000,
+            direct_write_min_bytes: 1,
+            own_write_min_batch_bytes: 2_000,
             reuse: space.clone(),
             ..lazy_journal()
         };
-        let journal = Journal::open(Path::new(DATA), 0, config).await.unwrap();
+        let journal = Journal::open(Path::new(DATA), config).await.unwrap();
         let opened = Log::open(
             Path::new(DIR),
             Rc::new(log_config()),
@@ -243,7 +243,7 @@ pub fn a_start_finds_all_that_was_acknowledged_and_nothing_of_the_deleted_segmen
             );
             let place = format!("seed {seed}, {halt_after:?}");
             let has_old_bytes_without_length = run(&disk, SimConfig::new(3), async {
-                let length = Length::parse(&disk::read(&path(LENGTH)).unwrap_or_default());
+                let length = ReusedLength::parse(&disk::read(&path(LENGTH)).unwrap_or_default());
                 size(REUSED) == Some(BLOCKS * BLOCK_BYTES) && length.is_none()
             });
             assert!(

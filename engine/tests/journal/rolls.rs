@@ -13,7 +13,7 @@ use super::support::{append, batch, config, lazy_journal, topic_id};
 
 /// Logs whose segments hold eight batches of `batch(1, 1000, None)`, and have them.
 async fn full_logs(count: usize) -> Vec<Log> {
-    let journal = Journal::open(Path::new("/"), 0, lazy_journal()).await.unwrap();
+    let journal = Journal::open(Path::new("/"), lazy_journal()).await.unwrap();
     let config = Rc::new(LogConfig {
         segment_bytes: 8 * batch(1, 1000, None).len() as u32,
         ..config()

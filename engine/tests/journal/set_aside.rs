@@ -116,7 +116,7 @@ async fn fill(log: &Log, acknowledged: &Cell<i64>) {
 
 async fn first_life(disk: SimDisk, acknowledged: Rc<Acknowledged>) -> Journal {
     [BAD, GOOD].into_iter().for_each(make_dir);
-    let journal = Journal::open(Path::new(LOG_DIR), 0, ring()).await.unwrap();
+    let journal = Journal::open(Path::new(LOG_DIR), ring()).await.unwrap();
     let bad = open(BAD, OpenState::default(), &journal).await.unwrap();
     let good = open(GOOD, OpenState::default(), &journal).await.unwrap();
     take(&bad, 3, 100, &acknowledged.bad).await;
@@ -155,7 +155,7 @@ fn owner(partition: TopicIdPartition) -> Option<Owner> {
 async fn start(acknowledged: &Acknowledged, is_mended: bool) {
     let replayed = unless_halted(replay(Path::new(LOG_DIR), owner)).await;
     assert_eq!(replayed.batches_without_place, 0);
-    let journal = unless_halted(Journal::open(Path::new(LOG_DIR), 0, ring()).await).await;
+    let journal = unless_halted(Journal::open(Path::new(LOG_DIR), ring()).await).await;
     let state = |topic| OpenState {
         recovery_point: replayed.ends.get(&partition(topic)).copied(),
         ..OpenState::default()
@@ -294,7 +294,7 @@ fn a_directory_that_is_put_back_after_a_start_gets_its_latest_records() {
     let of_first_life = acknowledged.clone();
     let outcome = run(&disk, SimConfig::new(11), async move {
         make_dir(BAD);
-        let journal = Journal::open(Path::new(LOG_DIR), 0, ring()).await.unwrap();
+        let journal = Journal::open(Path::new(LOG_DIR), ring()).await.unwrap();
         let log = open(BAD, OpenState::default(), &journal).await.unwrap();
         take(&log, 3, 100, &of_first_life.bad).await;
         machine.halt(Halt::PowerCut);
@@ -308,7 +308,7 @@ fn a_directory_that_is_put_back_after_a_start_gets_its_latest_records() {
         }
         assert!(!disk::exists(&dir(BAD)), "nobody makes it anew");
         disk::rename(&hidden(), &dir(BAD)).unwrap();
-        let journal = Journal::open(Path::new(LOG_DIR), 0, ring()).await.unwrap();
+        let journal = Journal::open(Path::new(LOG_DIR), ring()).await.unwrap();
         let log = open(BAD, OpenState::default(), &journal).await.unwrap();
         expect_whole(&log, &acknowledged.bad);
     });
@@ -338,7 +338,7 @@ fn nothing_is_put_aside_on_a_disk_that_was_taken_away() {
     let disk = SimDisk::new();
     let outcome = run(&disk, SimConfig::new(11), async {
         [BAD, GOOD].into_iter().for_each(make_dir);
-        let journal = Journal::open(Path::new(LOG_DIR), 0, ring()).await.unwrap();
+        let journal = Journal::open(Path::new(LOG_DIR), ring()).await.unwrap();
         let log = open(BAD, OpenState::default(), &journal).await.unwrap();
         take(&log, 3, 100, &Cell::default()).await;
         log.sync().await.unwrap();

@@ -27,7 +27,7 @@ pub fn small_journal() -> JournalConfig {
         file_bytes: 64 << 10,
         files_max: 3,
         group_bytes_max: 16 << 10,
-        direct_bytes: 8 << 10,
+        segment_min_batch_bytes: 8 << 10,
         checkpoint_bytes: 32 << 10,
         // by bytes only: if the machine pauses for a while, a timed checkpoint would run in the middle of a test
         checkpoint_every: std::time::Duration::from_secs(3600),
@@ -86,7 +86,7 @@ impl Directory {
     }
 
     pub async fn journal_with(&self, config: JournalConfig) -> Journal {
-        Journal::open(self.path(), 0, config)
+        Journal::open(self.path(), config)
             .await
             .expect("the journal opens")
     }

@@ -116,9 +116,7 @@ async fn open_simulated(config: LogConfig, start: OpenState) -> (Journal, Log) {
     reactor::disk::create_dir_all(dir).unwrap();
     let metadata = partition_metadata::encode(topic_id("t"));
     reactor::disk::write_atomic(&dir.join("partition.metadata"), metadata.as_bytes()).unwrap();
-    let journal = Journal::open(Path::new("/data"), 0, lazy_journal())
-        .await
-        .unwrap();
+    let journal = Journal::open(Path::new("/data"), lazy_journal()).await.unwrap();
     let opened = Log::open(dir, Rc::new(config), start, Some(&journal)).await;
     (journal, opened.unwrap().0)
 }

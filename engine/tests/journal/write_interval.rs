@@ -36,7 +36,7 @@ async fn journal() -> Journal {
         ..small_journal()
     };
     disk::create_dir_all(Path::new("/logs")).expect("a directory");
-    Journal::open(Path::new("/logs"), 0, config)
+    Journal::open(Path::new("/logs"), config)
         .await
         .expect("a journal")
 }

@@ -69,7 +69,7 @@ fn the_ring_is_gone_round_many_times_and_its_files_stay_few() {
         for number in 0..400 {
             produce(&logs[number % 2], batch(1, 3000, None)).await;
         }
-        let dir = engine::journal::shard_dir(directory.path(), 0);
+        let dir = engine::journal::ring_dir(directory.path());
         let files = std::fs::read_dir(dir).unwrap().count();
         assert!(files <= 3, "{files}");
         assert!(journal.metrics().checkpoints > 5, "{:?}", journal.metrics());
@@ -117,7 +117,7 @@ fn a_frame_that_does_not_fit_behind_a_small_one_gets_a_file() {
         let directory = Directory::new();
         let one_at_a_time = JournalConfig {
             file_bytes: 16 << 10,
-            direct_bytes: 64 << 10,
+            segment_min_batch_bytes: 64 << 10,
             ..small_journal()
         };
         let journal = directory.journal_with(one_at_a_time).await;
@@ -158,14 +158,14 @@ fn a_close_outlasts_the_growth_of_the_ring() {
         let directory = Directory::new();
         let large = JournalConfig {
             file_bytes: 256 << 20,
-            direct_bytes: 1 << 20,
-            direct_behind_bytes: 1 << 20,
+            segment_min_batch_bytes: 1 << 20,
+            large_batch_bytes: 1 << 20,
             ..lazy_journal()
         };
         let journal = directory.journal_with(large).await;
         let log = directory.log("t", LogConfig::default(), &journal).await;
         let sizes = || -> Vec<u64> {
-            let files = std::fs::read_dir(engine::journal::shard_dir(directory.path(), 0)).unwrap();
+            let files = std::fs::read_dir(engine::journal::ring_dir(directory.path())).unwrap();
             files
                 .map(|file| file.unwrap().metadata().unwrap().len())
                 .collect()
@@ -214,7 +214,7 @@ fn larger_batches_of_many_logs_reach_the_disk_once() {
     run(async {
         let directory = Directory::new();
         let larger_from = JournalConfig {
-            direct_behind_bytes: 1_000,
+            large_batch_bytes: 1_000,
             ..lazy_journal()
         };
         let journal = directory.journal_with(larger_from).await;
@@ -261,8 +261,8 @@ fn large_batches_and_those_behind_them_wait_for_the_segment() {
 /// Every large batch is written directly to its segment.
 fn direct_writes() -> JournalConfig {
     JournalConfig {
-        direct_bytes: 2_000,
-        direct_write_bytes: 1,
+        segment_min_batch_bytes: 2_000,
+        direct_write_min_bytes: 1,
         ..small_journal()
     }
 }
@@ -320,12 +320,13 @@ fn direct_writes_and_writes_through_the_page_cache_make_one_file() {
 }
 
 #[test]
-fn small_batches_bypass_the_journal_only_while_many_are_in_flight() {
+fn small_batches_bypass_the_journal_only_while_many_wait() {
     // Otherwise the disk gets every byte of a busy partition twice, or each batch of a quiet one costs a sync.
     run(async {
         let directory = Directory::new();
         let deep = JournalConfig {
-            direct_backlog_bytes: 5_000,
+            behind_min_waiting_bytes: 5_000,
+            large_batch_bytes: 1_500,
             ..direct_writes()
         };
         let journal = directory.journal_with(deep).await;
@@ -338,11 +339,15 @@ fn small_batches_bypass_the_journal_only_while_many_are_in_flight() {
             log.commit(log.end_offset()).await.expect("a commit");
             journal.metrics().entries - before
         };
-        produce(&log, batch(1, 9_000, None)).await;
-        assert_eq!((journaled_of(20).await, journaled_of(20).await), (0, 0));
+        // Nine batches fill the 5,000 bytes.
+        assert_eq!((journaled_of(1).await, journaled_of(20).await), (1, 9));
         assert_eq!(log.recovery_point(), log.end_offset());
-        assert_eq!((journaled_of(1).await, journaled_of(1).await), (0, 1));
-        assert_eq!(directory.crash().replay(&["t"]).ends[&partition("t")], Offset(43));
+        // The segment's sync may have ended before the journal's write.
+        while journaled_of(1).await == 0 {}
+        assert_eq!(
+            directory.crash().replay(&["t"]).ends[&partition("t")],
+            log.end_offset()
+        );
     });
 }
 
@@ -439,10 +444,10 @@ fn a_journal_that_was_not_replayed_is_not_opened() {
         let log = directory.log("t", config(), &journal).await;
         produce(&log, batch(1, 100, None)).await;
         let crash = directory.crash();
-        let refused = Journal::open(crash.path(), 0, small_journal()).await;
+        let refused = Journal::open(crash.path(), small_journal()).await;
         assert!(refused.is_err());
         crash.replay(&["t"]);
-        assert!(Journal::open(crash.path(), 0, small_journal()).await.is_ok());
+        assert!(Journal::open(crash.path(), small_journal()).await.is_ok());
         log.close().await.unwrap();
         journal.close().await.unwrap();
         let clean = directory.replay(&["t"]);

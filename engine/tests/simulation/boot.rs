@@ -9,8 +9,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use engine::directory::{DataDirectory, DirectoryError, PartitionCheckpoint};
-use engine::journal::{Journal, Owner, Replayed, replay};
-use engine::log::{Log, OpenError, OpenState, RecoveryReport, partition_metadata};
+use engine::journal::{Journal, Owner, Replayed, Ring, replay};
+use engine::log::{Log, OpenError, OpenState, RecordCache, RecoveryReport, partition_metadata};
 use reactor::background;
 use reactor::sim::Faults;
 use types::{LeaderEpoch, PartitionId, TopicIdPartition, TopicPartition};
@@ -22,6 +22,7 @@ use crate::workload;
 use crate::world::World;
 
 pub const DATA: &str = "/data";
+pub const JOURNAL_DISK: &str = "/journals";
 const TOPIC_ID: Uuid = Uuid::from_u128(7);
 
 /// The plan for one run of the process.
@@ -54,7 +55,7 @@ impl BootPlan {
 pub struct Boot {
     pub world: Rc<World>,
     pub logs: Vec<Option<Log>>,
-    journal: Option<Journal>,
+    shards: Vec<Journal>,
     directory: RefCell<Option<DataDirectory>>,
     pub steps_left: Cell<u32>,
     /// The connection of the consumer that makes all reads.
@@ -64,6 +65,7 @@ pub struct Boot {
 /// Makes the data directory, as an administrator does.
 pub fn prepare() -> std::io::Result<()> {
     reactor::disk::create_dir_all(Path::new(DATA))?;
+    reactor::disk::create_dir_all(Path::new(JOURNAL_DISK))?;
     reactor::disk::sync_dir(Path::new("/"))
 }
 
@@ -71,7 +73,7 @@ impl Boot {
     /// Opens everything. None if the disk did not let it, which is checked to be its right.
     pub async fn start(world: &Rc<World>) -> Option<Boot> {
         world.count(|figures| figures.boots += 1);
-        let (mut directory, journal, replayed) = match open_directory(world).await {
+        let (mut directory, shards, replayed) = match open_directory(world).await {
             Ok(opened) => opened,
             Err(text) => {
                 refused(world, &text);
@@ -106,12 +108,12 @@ impl Boot {
                     }
                 }
             }
-            logs.push(open_log(world, &directory, &replayed, journal.as_ref(), cell).await);
+            logs.push(open_log(world, &directory, &replayed, shard_of(&shards, logs.len()), cell).await);
         }
         Some(Boot {
             world: world.clone(),
             logs,
-            journal,
+            shards,
             directory: RefCell::new(Some(directory)),
             steps_left: Cell::new(0),
             consumer: Arc::default(),
@@ -162,25 +164,29 @@ impl Boot {
         Ok(())
     }
 
-    /// As the broker stops: logs, checkpoints, marker.
+    /// As the broker stops: the logs and the journal of each shard, checkpoints, marker.
     pub async fn stop(&self) {
-        for (cell, log) in self.world.logs.iter().zip(&self.logs) {
-            let Some(log) = log else { return };
-            if let Err(fault) = log.close().await {
-                self.world.disk.note(&format!("no clean stop: {fault}"));
-                self.check_fault(&fault.to_string());
-                return;
+        let shard_count = self.shards.len().max(1);
+        for shard in 0..shard_count {
+            let logs = self.world.logs.iter().zip(&self.logs);
+            for (cell, log) in logs.skip(shard).step_by(shard_count) {
+                let Some(log) = log else { return };
+                if let Err(fault) = log.close().await {
+                    self.world.disk.note(&format!("no clean stop: {fault}"));
+                    self.check_fault(&fault.to_string());
+                    return;
+                }
+                let mut model = cell.borrow_mut();
+                let end = model.end();
+                model.acked = end;
+                model.acked_cached = end;
+                model.flushed = end;
             }
-            let mut model = cell.borrow_mut();
-            let end = model.end();
-            model.acked = end;
-            model.acked_cached = end;
-            model.flushed = end;
-        }
-        if let Some(journal) = &self.journal
-            && let Err(error) = journal.close().await
-        {
-            return self.check_fault(&error.to_string());
+            if let Some(journal) = self.shards.get(shard)
+                && let Err(error) = journal.close().await
+            {
+                return self.check_fault(&error.to_string());
+            }
         }
         if let Err(error) = self.checkpoint().await {
             return self.check_fault(&error.to_string());
@@ -206,16 +212,21 @@ impl Boot {
     }
 }
 
-/// Locks the directory, replays its journals and opens one for this life.
-async fn open_directory(world: &Rc<World>) -> Result<(DataDirectory, Option<Journal>, Replayed), String> {
+/// The shard of the log with this index. Each has its own handle to the journal, and all share the simulated thread.
+fn shard_of(shards: &[Journal], index: usize) -> Option<&Journal> {
+    shards.get(index.checked_rem(shards.len())?)
+}
+
+/// Locks the directory, replays its journal and opens one for this life.
+async fn open_directory(world: &Rc<World>) -> Result<(DataDirectory, Vec<Journal>, Replayed), String> {
     let path = Path::new(DATA);
     let opened = || {
         let directory = DataDirectory::open(Path::new(DATA))?;
         directory.begin().map(|()| directory)
     };
     let directory = background(opened).await.map_err(|error| error.to_string())?;
-    let Some(config) = world.journal.clone() else {
-        return Ok((directory, None, Replayed::default()));
+    let Some((config, cache_bytes)) = world.journal.clone() else {
+        return Ok((directory, Vec::new(), Replayed::default()));
     };
     let owners: HashMap<PartitionId, Owner> = world
         .logs
@@ -238,10 +249,16 @@ async fn open_directory(world: &Rc<World>) -> Result<(DataDirectory, Option<Jour
     })
     .await
     .map_err(|error| error.to_string())?;
-    let journal = Journal::open(path, 0, config)
+    world.count(|figures| {
+        figures.shared_journals += u64::from(config.shard_count > 1);
+        figures.external_journals += u64::from(config.external_dir.is_some());
+    });
+    let shard_count = config.shard_count;
+    let ring = Ring::open(path, config)
         .await
         .map_err(|error| error.to_string())?;
-    Ok((directory, Some(journal), replayed))
+    let join = |_| Journal::join(&ring, RecordCache::new(Arc::new(cache_bytes.into()), 1));
+    Ok((directory, (0..shard_count).filter_map(join).collect(), replayed))
 }
 
 /// The state with which the log is opened. Replayed records count as synced.
@@ -365,7 +382,7 @@ pub async fn live(world: Rc<World>, plan: BootPlan) {
         );
         workload::prove_life(&boot).await;
     }
-    if let Some(journal) = boot.journal.as_ref().filter(|_| plan.fail_last_checkpoint) {
+    if let Some(journal) = boot.shards.first().filter(|_| plan.fail_last_checkpoint) {
         fail_checkpoint(&world, journal).await;
     }
     if plan.stop_cleanly && !world.is_violated() {
@@ -396,7 +413,7 @@ async fn fail_checkpoint(world: &World, journal: &Journal) {
 /// Starts, dumps all logs, and ends.
 pub async fn dump_all(world: Rc<World>) -> Option<Vec<Option<Dump>>> {
     set_faults(&world, Faults::default());
-    let (directory, journal, replayed) = open_directory(&world).await.ok()?;
+    let (directory, shards, replayed) = open_directory(&world).await.ok()?;
     let mut dumps = Vec::new();
     for cell in &world.logs {
         let (partition, config) = {
@@ -409,7 +426,7 @@ pub async fn dump_all(world: Rc<World>) -> Option<Vec<Option<Dump>>> {
             continue;
         }
         let state = start_of(&directory, &replayed, &partition);
-        let opened = Log::open(&dir, config, state, journal.as_ref()).await;
+        let opened = Log::open(&dir, config, state, shard_of(&shards, dumps.len())).await;
         let dumped = opened.ok().and_then(|(log, _)| {
             let model = cell.borrow();
             invariants::dump(&world, &model, &log).ok()

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use engine::batch::TimestampType;
 use engine::journal::JournalConfig;
-use engine::log::{CleanupPolicy, Durability, LogConfig, RecordCache, ReuseSpace};
+use engine::log::{CleanupPolicy, Durability, LogConfig, ReuseSpace};
 use reactor::disk::DurableBy;
 use reactor::sim::{Chance, Faults, Halt, HaltAfter, Latency};
 
-use crate::boot::BootPlan;
+use crate::boot::{BootPlan, JOURNAL_DISK};
 use crate::world::World;
 
 /// The mix of one seed.
@@ -91,29 +91,30 @@ impl Mix {
     }
 }
 
-/// The journal of the shard, in most seeds.
-pub fn journal(chance: &mut Chance) -> Option<JournalConfig> {
+/// The journal and the size of a shard's record cache, in most seeds.
+pub fn journal(chance: &mut Chance) -> Option<(JournalConfig, u64)> {
     if chance.below(4) == 0 {
         return None;
     }
-    Some(JournalConfig {
+    let config = JournalConfig {
+        shard_count: chance.pick(&[1, 1, 2, 16]),
+        external_dir: (chance.below(4) == 0).then(|| JOURNAL_DISK.into()),
         file_bytes: chance.pick(&[16, 32, 64]) << 10,
         files_max: chance.pick(&[2, 3, 8]),
         writes_in_flight_max: chance.pick(&[1, 2, 4]),
         group_bytes_max: chance.pick(&[4, 8, 64]) << 10,
-        direct_bytes: chance.pick(&[300, 1_000, 64 << 10]),
-        direct_behind_bytes: chance.pick(&[200, 64 << 10]),
-        backlog_bytes: chance.pick(&[0, 2_000]),
-        direct_backlog_bytes: chance.pick(&[500, 256 << 10, 256 << 10]),
-        cache: RecordCache::new(Arc::new(chance.pick(&[0, 5_000, 70_000, 1 << 20]).into()), 1),
+        segment_min_batch_bytes: chance.pick(&[300, 1_000, 64 << 10]),
+        large_batch_bytes: chance.pick(&[200, 64 << 10]),
+        behind_min_waiting_bytes: chance.pick(&[0, 2_000]),
         write_interval_us: Arc::new(chance.pick(&[0, 0, 500]).into()),
-        direct_write_bytes: chance.pick(&[1, 1_000, 64 << 10]),
+        direct_write_min_bytes: chance.pick(&[1, 1_000, 64 << 10]),
         checkpoint_bytes: chance.pick(&[8, 30, 1 << 20]) << 10,
         checkpoint_every: Duration::from_millis(chance.pick(&[5, 50, 5_000])),
         unwritten_bytes_max: chance.pick(&[4 << 10, 64 << 10, 16 << 20]),
         kept_bytes_max: chance.pick(&[0, 4 << 10, 64 << 20]),
         ..JournalConfig::default()
-    })
+    };
+    Some((config, chance.pick(&[0, 5_000, 70_000, 1 << 20])))
 }
 
 /// The rules of one log.
@@ -156,8 +157,8 @@ pub fn reuse_segments(world: &mut World, chance: &mut Chance) {
     while world.journal.is_none() {
         world.journal = journal(chance);
     }
-    if let Some(journal) = &mut world.journal {
-        journal.receipt_bytes = chance.pick(&[1, 1, 200]);
+    if let Some((journal, _)) = &mut world.journal {
+        journal.own_write_min_batch_bytes = chance.pick(&[1, 1, 200]);
         journal.reuse = ReuseSpace::new(chance.pick(&[None, None, Some(30_000)]));
     }
     let durable_by = chance.pick(&[DurableBy::AnyFlush, DurableBy::AnyFlush, DurableBy::OwnSync]);

@@ -11,8 +11,8 @@ use crate::model::LogModel;
 pub struct World {
     pub disk: SimDisk,
     pub logs: Vec<RefCell<LogModel>>,
-    /// How the shard's journal is built, if there is one.
-    pub journal: Option<JournalConfig>,
+    /// The journal's configuration and the bytes of a shard's record cache, if there is a journal.
+    pub journal: Option<(JournalConfig, u64)>,
     /// Logs reuse their segments, so lives are longer, and what ends a reuse is rarer.
     pub is_reusing: bool,
     chance: RefCell<Chance>,
@@ -92,10 +92,12 @@ figures! {
     file_system_syncs,
     segments_reused,
     receipts,
+    shared_journals,
+    external_journals,
 }
 
 impl World {
-    pub fn new(seed: u64, logs: Vec<LogModel>, journal: Option<JournalConfig>) -> World {
+    pub fn new(seed: u64, logs: Vec<LogModel>, journal: Option<(JournalConfig, u64)>) -> World {
         World {
             disk: SimDisk::new(),
             logs: logs.into_iter().map(RefCell::new).collect(),

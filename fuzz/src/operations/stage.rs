@@ -2,23 +2,32 @@
 
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
 
 use engine::batch::{BatchBuilder, BatchHeader, Batches, Limits, Origin, validate};
+use engine::directory::{DataDirectory, PartitionCheckpoint};
+use engine::journal::JournalConfig;
 use engine::log::file_name::{FileKind, FileName, Suffix};
-use engine::log::{AppendContext, AppendError, Appended, Log, LogConfig, OpenState};
+use engine::log::{AppendContext, AppendError, Appended, Log, LogConfig, RecordCache};
+use engine::{LogDirectory, ShardLogs};
 use reactor::SendChunk;
-use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
+use types::{
+    LeaderEpoch, Offset, PartitionId, ProducerEpoch, ProducerId, Sequence, Timestamp, TopicPartition,
+};
+use uuid::Uuid;
 
 use super::Choices;
 use super::model::{Model, ModelBatch};
 
-const PARTITION: &str = "fuzzed-0";
 const PRODUCERS: usize = 3;
 
 pub struct Stage {
     temp: tempfile::TempDir,
-    /// Number of crashes, which names the current directory.
+    /// Number of starts, which names the current directory.
     lives: u32,
+    directory: Arc<LogDirectory>,
+    logs: ShardLogs,
     log: Log,
     model: Model,
     epoch: i32,
@@ -38,11 +47,33 @@ fn config() -> LogConfig {
     }
 }
 
-async fn open_log(dir: &Path, state: OpenState) -> Log {
-    Log::open(dir, Rc::new(config()), state, None)
-        .await
-        .expect("a log opens whatever a crash left")
-        .0
+/// Files of 16 KiB, so that a run fills the ring, and batches on both routes. No timer starts a checkpoint.
+fn journal_config() -> JournalConfig {
+    JournalConfig {
+        file_bytes: 16 << 10,
+        files_max: 3,
+        segment_min_batch_bytes: 300,
+        direct_write_min_bytes: 1,
+        checkpoint_every: Duration::from_secs(3600),
+        ..JournalConfig::default()
+    }
+}
+
+fn partition() -> TopicPartition {
+    TopicPartition::new("fuzzed", PartitionId(0))
+}
+
+/// Starts as a broker does: locks the directory, replays its journal, and recovers the log.
+async fn start(dir: &Path) -> (Arc<LogDirectory>, ShardLogs, Log) {
+    let directory = LogDirectory::open(dir).expect("a directory opens whatever a crash left");
+    let logs = ShardLogs::new(directory.clone(), journal_config(), RecordCache::default());
+    let state = directory.found_state(&partition());
+    let opened = logs
+        .open(&partition(), Uuid::from_u128(1), Rc::new(config()), state)
+        .await;
+    let (log, _) = opened.expect("a log opens whatever a crash left");
+    assert!(logs.metrics().is_some(), "the log has no journal");
+    (directory, logs, log)
 }
 
 impl Stage {
@@ -50,12 +81,12 @@ impl Stage {
         // in memory if possible, because a run writes little and syncs often
         let temp = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir());
         let temp = temp.expect("a directory");
-        let dir = temp.path().join("0").join(PARTITION);
-        std::fs::create_dir_all(&dir).expect("made");
-        let log = open_log(&dir, OpenState::default()).await;
+        let (directory, logs, log) = start(&temp.path().join("0")).await;
         Stage {
             temp,
             lives: 0,
+            directory,
+            logs,
             log,
             model: Model::default(),
             epoch: 0,
@@ -63,8 +94,28 @@ impl Stage {
         }
     }
 
+    /// The log directory of this life.
     fn dir(&self) -> PathBuf {
-        self.temp.path().join(self.lives.to_string()).join(PARTITION)
+        self.temp.path().join(self.lives.to_string())
+    }
+
+    /// The checkpoint that a broker would have written at some time.
+    fn checkpoint_at(&self, recovery_point: Option<Offset>) -> PartitionCheckpoint {
+        PartitionCheckpoint {
+            recovery_point,
+            ..PartitionCheckpoint::of(partition(), &self.log)
+        }
+    }
+
+    /// Goes on in a copy of the directory, which `change` may alter first. The last life keeps its lock until it is dropped.
+    async fn next_life(&mut self, change: impl FnOnce(&Stage)) {
+        let before = self.dir();
+        self.lives += 1;
+        copy_dir(&before, &self.dir());
+        change(self);
+        self.logs.fail("its process has ended");
+        (self.directory, self.logs, self.log) = start(&self.dir()).await;
+        std::fs::remove_dir_all(before).unwrap_or_default();
     }
 
     pub fn append(&mut self, choices: &mut Choices<'_>) {
@@ -320,40 +371,35 @@ impl Stage {
         assert!(is_deleted || greatest.map(|found| found.timestamp.0) == expected);
     }
 
+    /// Syncs the segments, so that the journal may overwrite its frames.
+    pub async fn checkpoint(&self) {
+        self.logs.checkpoint().await;
+    }
+
     /// A clean shutdown and restart.
     pub async fn restart(&mut self) {
-        self.log.clone().close().await.expect("closed");
+        self.close().await;
         self.model.durable = self.model.end();
-        let state = OpenState {
-            clean: true,
-            recovery_point: Some(Offset(self.model.end())),
-            log_start: Some(Offset(self.model.start)),
-            ..OpenState::default()
-        };
-        self.log = open_log(&self.dir(), state).await;
+        self.next_life(|_| ()).await;
         self.after_open();
     }
 
-    /// The process crashes, maybe with a power cut: uncommitted data is complete, partly there, or overwritten.
+    /// The process crashes, maybe with a power cut: what no sync of the segment has covered is complete, partly there, or overwritten.
+    /// The journal must restore the committed records of it.
     pub async fn crash(&mut self, choices: &mut Choices<'_>) {
-        let before = self.dir();
-        self.lives += 1;
-        copy_dir(&before, &self.dir());
-        if choices.below(2) == 0 {
-            self.tear(choices);
-        }
-        let recovery_point = match choices.below(3) {
-            0 => None,
-            1 => Some(self.model.durable / 2),
-            _ => Some(self.model.durable),
-        };
-        let state = OpenState {
-            recovery_point: recovery_point.map(Offset),
-            log_start: Some(Offset(self.model.start)),
-            ..OpenState::default()
-        };
-        self.log = open_log(&self.dir(), state).await;
-        std::fs::remove_dir_all(before.parent().expect("a parent")).unwrap_or_default();
+        // A helper thread must not rename files during the copy.
+        self.log.next_sync().await;
+        let synced = self.log.recovery_point();
+        self.next_life(|stage| {
+            if choices.below(2) == 0 {
+                stage.tear(synced, choices);
+            }
+            let recovery_point = [None, Some(Offset(synced.0 / 2)), Some(synced)][choices.below(3)];
+            let mut files = DataDirectory::open(&stage.dir()).expect("the copy");
+            let written = files.write_checkpoints(&[stage.checkpoint_at(recovery_point)]);
+            written.expect("a checkpoint");
+        })
+        .await;
         let end = self.log.end_offset().0;
         assert!(end >= self.model.durable, "acknowledged records are gone");
         assert!(end <= self.model.end());
@@ -363,9 +409,10 @@ impl Stage {
         self.after_open();
     }
 
-    /// Truncates or overwrites the end of the newest segment, after all committed records.
-    fn tear(&self, choices: &mut Choices<'_>) {
-        let names = reactor::disk::read_dir(&self.dir()).expect("the directory");
+    /// Truncates or overwrites the end of the newest segment, from the offset `synced` on.
+    fn tear(&self, synced: Offset, choices: &mut Choices<'_>) {
+        let dir = self.dir().join(partition().to_string());
+        let names = reactor::disk::read_dir(&dir).expect("the directory");
         let newest = names
             .iter()
             .filter_map(|entry| FileName::parse(&entry.name))
@@ -373,11 +420,11 @@ impl Stage {
             .map(|name| name.base_offset)
             .max();
         let Some(base) = newest else { return };
-        let path = FileName::new(base, FileKind::Log, Suffix::Live).in_dir(&self.dir());
+        let path = FileName::new(base, FileKind::Log, Suffix::Live).in_dir(&dir);
         let mut bytes = std::fs::read(&path).expect("the segment");
         let kept: usize = Batches::new(&bytes)
             .map_while(Result::ok)
-            .take_while(|batch| batch.last_offset().0 < self.model.durable)
+            .take_while(|batch| batch.last_offset() < synced)
             .map(|batch| batch.size_bytes())
             .sum();
         let room = bytes.len().saturating_sub(kept);
@@ -439,18 +486,28 @@ impl Stage {
         }
     }
 
-    pub async fn close(self) {
-        self.log.clone().close().await.expect("closed");
+    pub async fn close(&self) {
+        self.log.close().await.expect("closed");
+        self.logs.close().await.expect("closed");
+        let mut files = self.directory.files();
+        let written = files.write_checkpoints(&[self.checkpoint_at(Some(self.log.recovery_point()))]);
+        written
+            .and_then(|()| files.mark_clean(0))
+            .expect("a clean shutdown");
     }
 }
 
-/// Copies the directory in its current state. Files that are being deleted may disappear meanwhile.
+/// Copies the directory in its current state. Files that are being deleted or replaced may disappear meanwhile.
 fn copy_dir(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).expect("made");
     for entry in std::fs::read_dir(from).expect("the directory") {
         let entry = entry.expect("an entry");
-        let name = entry.file_name();
-        let copied = std::fs::copy(entry.path(), to.join(&name));
-        assert!(copied.is_ok() || name.to_string_lossy().ends_with(".deleted"));
+        let (path, name) = (entry.path(), entry.file_name());
+        if path.is_dir() {
+            copy_dir(&path, &to.join(name));
+            continue;
+        }
+        let copied = std::fs::copy(&path, to.join(name));
+        assert!(copied.is_ok() || !path.exists(), "{copied:?}");
     }
 }

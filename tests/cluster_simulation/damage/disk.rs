@@ -139,13 +139,13 @@ impl Replica<'_> {
         one_of_last(of_each_kind.collect(), usize::MAX, chance)
     }
 
-    /// The file and the position of one of the newest frames in the journal of any shard.
+    /// The file and the position of one of the newest frames in any journal.
     fn any_frame(&self, chance: &mut Chance) -> Option<(PathBuf, Range<usize>)> {
         let disk = self.disk();
         let among = chance.pick(&[1, NEWEST, NEWEST]);
-        let of_each_shard = disk.names(Path::new(JOURNALS)).into_iter().filter_map(|shard| {
+        let of_each_journal = disk.names(Path::new(JOURNALS)).into_iter().filter_map(|name| {
             let mut frames = Vec::new();
-            for path in files_below(&disk, &Path::new(JOURNALS).join(shard)) {
+            for path in files_below(&disk, &Path::new(JOURNALS).join(name)) {
                 let bytes = disk.cached(&path)?;
                 let starts = (0..bytes.len()).step_by(BLOCK_BYTES);
                 for at in starts.filter(|at| bytes[*at..].starts_with(FRAME_MAGIC)) {
@@ -158,7 +158,7 @@ impl Replica<'_> {
             frames.sort_by_key(|(sequence, _)| *sequence);
             one_of_last(frames, among, chance).map(|(_, frame)| frame)
         });
-        one_of_last(of_each_shard.collect(), usize::MAX, chance)
+        one_of_last(of_each_journal.collect(), usize::MAX, chance)
     }
 
     /// `field` chooses the bytes, from the size of the batch.

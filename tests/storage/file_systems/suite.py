@@ -3,8 +3,8 @@
 import contextlib
 import os
 
-from broker import RINGLOG
-from storage import SmallDisk, kcat, produce
+from broker import RINGLOG, StartFailed
+from storage import SmallDisk, copy_image, kcat, produce
 from suite import TARGET, Skip, command, wait_until
 from wire import Wire, batch, record
 
@@ -14,7 +14,7 @@ SETTINGS = {"ringlog.cores": "0", "num.partitions": "1"}
 
 
 def run(t):
-    for case in [power_cuts, names_that_differ_in_case, many_cores, below_a_read_only_image]:
+    for case in [power_cuts, names_that_differ_in_case, many_cores, own_journal_disk, below_a_read_only_image]:
         with t.case(case.__doc__), contextlib.ExitStack() as stack:
             if TARGET == "kafka":
                 raise Skip("Kafka does not promise this")
@@ -57,12 +57,9 @@ def power_cuts(broker, stack):
         written.extend(lines)
 
     def cut(name):
-        """The image has what has reached the disk, without the page cache above it."""
         broker.kill()
         image = broker.home / f"{name}.img"
-        # A write-back during the copy would give a state that the disk never had.
-        while command(["cmp", "--silent", disk.image, image], check=False)[0] != 0:
-            command(["cp", "--sparse=always", disk.image, image])
+        copy_image(disk.image, image)
         cuts[image] = sorted(written)
 
     broker.start()
@@ -102,7 +99,7 @@ def names_that_differ_in_case(broker, stack):
 
 
 def many_cores(broker, stack):
-    """the journals and the reserve of 16 cores leave room for records on a volume of 160 MiB"""
+    """the journal and the reserve of 16 cores leave room for records on a volume of 160 MiB"""
     disk = SmallDisk(broker.home, 160)
     stack.callback(disk.remove)
     broker.data_dir = disk.mount / "data"
@@ -113,7 +110,36 @@ def many_cores(broker, stack):
         for number in range(400):
             wait_until(lambda number=number: wire.produce("spread", number % 16, records, -1)[0] == 0, f"room for batch {number}")
     sizes = [file.stat().st_size for file in broker.data_dir.glob("ringlog-journal/*/*.journal")]
-    assert len(sizes) >= 16 and sum(sizes) <= 32 << 20, sizes
+    assert sizes and sum(sizes) <= 20 << 20, sizes
+
+
+def own_journal_disk(broker, stack):
+    """with the journal of 16 cores on its own disk, records survive a power cut, and a start without that disk is refused"""
+    data, journal = (SmallDisk(broker.home / name, 400) for name in ["data-disk", "journal-disk"])
+    stack.callback(data.remove)
+    stack.callback(journal.remove)
+    broker.data_dir = data.mount / "data"
+    broker.settings["ringlog.journal.dir"] = str(journal.mount / "ringlog")
+    broker.settings["ringlog.cores"] = f"{os.cpu_count()}-{os.cpu_count() + 15}"
+    ringlog(broker.start(), "topic", "create", "spread", "--partitions", 16)
+    lines = sorted(map(str, range(1000)))
+    kcat(broker, "-P", "-t", "spread", "-K:", input="".join(f"{line}:{line}\n" for line in lines).encode())
+    broker.kill()
+    cuts = {disk: disk.image.with_name("cut.img") for disk in [data, journal]}
+    for disk, image in cuts.items():
+        copy_image(disk.image, image)
+        command(["umount", "-l", disk.mount])
+    command(["mount", "-o", "loop", cuts[data], data.mount])
+    try:
+        broker.start()
+        raise AssertionError("the broker started without its journal")
+    except StartFailed:
+        assert "is missing, and may have had acknowledged records" in broker.output()
+    command(["mount", "-o", "loop", cuts[journal], journal.mount])
+    assert str(journal.mount) in command([RINGLOG, "log", "dump", broker.data_dir])[1]
+    assert values(broker.start(), "spread") == lines
+    assert broker.stop() == 0
+    assert not (broker.data_dir / "ringlog-journal").exists() and not any((journal.mount / "ringlog").iterdir())
 
 
 def below_a_read_only_image(broker, stack):

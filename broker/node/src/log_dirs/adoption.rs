@@ -11,7 +11,7 @@ use metadata::store::embedded::LOG_DIR;
 use types::BrokerId;
 
 use super::checkpoints::ids_by_topic;
-use super::directories::{Directories, lock};
+use super::directories::Directories;
 use super::error::DirectoryError;
 
 /// Fails while another process writes the metadata log in `dir`. The lock is not enough: a stopping Kafka releases it together with its
@@ -48,23 +48,23 @@ impl Directories {
             return Ok(());
         }
         for (_, directory) in self.online() {
-            let mut directory = lock(&directory);
-            let mut partitions = directory.directory.partitions()?;
+            let mut directory = directory.files();
+            let mut partitions = directory.partitions()?;
             partitions.retain(|partition| partition.to_string() != LOG_DIR);
             let named: Vec<_> = partitions
                 .iter()
                 .filter_map(|partition| {
-                    let id = directory.directory.topic_id(partition).ok()??;
+                    let id = directory.topic_id(partition).ok()??;
                     Some((partition.topic.clone(), id))
                 })
                 .collect();
             tracing::info!(
-                directory = %directory.directory.path().display(),
+                directory = %directory.path().display(),
                 partitions = partitions.len(),
-                clean = directory.directory.was_clean(),
+                clean = directory.was_clean(),
                 "adopting the partitions of Apache Kafka"
             );
-            directory.directory.forget_reuse()?;
+            directory.forget_reuse()?;
             directory.write_topic_ids(ids_by_topic(named.into_iter()))?;
         }
         Ok(())

@@ -10,7 +10,7 @@ use engine::log::is_disk_failure;
 use types::LeanCollect;
 use uuid::Uuid;
 
-use super::directories::{Directories, lock};
+use super::directories::Directories;
 use super::error::DirectoryError;
 use super::set::DirIndex;
 
@@ -93,13 +93,14 @@ pub async fn write_checkpoints(
                 .into_iter()
                 .map(|checkpoint| checkpoint.partition)
                 .collect();
-            let mut directory = lock(&directory);
+            let mut directory = directory.files();
             // A follower's log was truncated meanwhile, and these checkpoints may be from before. The next
             // round writes correct ones.
             if before != Some(set.get(index).truncation_count()) {
                 return Ok(());
             }
-            directory.write(&partitions, ids)
+            directory.write_checkpoints(&partitions)?;
+            Ok(directory.write_topic_ids(ids)?)
         });
         if let Err(error) = written.await {
             if is_disk_fault(&error) {
@@ -112,11 +113,7 @@ pub async fn write_checkpoints(
 }
 
 fn is_disk_fault(error: &DirectoryError) -> bool {
-    match error {
-        DirectoryError::Engine(EngineError::Io { source, .. }) => is_disk_failure(source),
-        DirectoryError::TopicIds { source, .. } => is_disk_failure(source),
-        _ => false,
-    }
+    matches!(error, DirectoryError::Engine(EngineError::Io { source, .. }) if is_disk_failure(source))
 }
 
 /// The topic id of each name. The shards do not answer at the same moment. If a topic was deleted and created

@@ -53,8 +53,8 @@ pub enum DirectoryError {
     List { path: PathBuf, source: std::io::Error },
     #[error("cannot rename {}, a partition of no known topic: {source}", path.display())]
     Stray { path: PathBuf, source: std::io::Error },
-    #[error("cannot write {}: {source}", path.display())]
-    TopicIds { path: PathBuf, source: std::io::Error },
+    #[error("ringlog.journal.dir: cannot use {}: {source}", dir.display())]
+    JournalDir { dir: PathBuf, source: std::io::Error },
     #[error("the first log directory, {}, has failed, and with it the metadata log: {why}", dir.display())]
     MetadataDirectoryLost { dir: PathBuf, why: String },
     #[error(
@@ -71,9 +71,7 @@ impl DirectoryError {
     pub fn is_disk_full(&self) -> bool {
         match self {
             DirectoryError::Engine(EngineError::Io { source, .. }) => is_disk_full(source),
-            DirectoryError::TopicIds { source, .. } | DirectoryError::Stray { source, .. } => {
-                is_disk_full(source)
-            }
+            DirectoryError::Stray { source, .. } => is_disk_full(source),
             _ => false,
         }
     }

@@ -6,10 +6,10 @@
 use std::path::Path;
 
 use config::Settings;
+use engine::directory::TOPIC_IDS;
 use engine::journal::JOURNAL_DIR;
 use reactor::disk;
 
-use super::directories::TOPIC_IDS;
 use super::store_mark;
 
 const FILE: &str = "ringlog-first-release";

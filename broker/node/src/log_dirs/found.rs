@@ -14,7 +14,7 @@ use metadata::store::embedded::LOG_DIR;
 use types::{BrokerId, DirectoryId, Offset, PartitionId, TopicIdPartition, TopicPartition};
 
 use super::closed_partition::{ClosedPartition, LastState, first_visit_ms};
-use super::directories::{Directories, Directory, lock};
+use super::directories::Directories;
 use super::error::DirectoryError;
 use super::set::{Assigned, DirIndex, LogDirs};
 
@@ -55,7 +55,7 @@ impl Directories {
         let folders = self.folders();
         let contested = self.contested(&folders);
         for (index, directory) in self.online() {
-            let result = self.find_in(index, &lock(&directory), (image, own), &contested, &mut found);
+            let result = self.find_in(index, &directory.files(), (image, own), &contested, &mut found);
             match result {
                 Err(error) if index != DirIndex::FIRST => self.set().get(index).fail(&error),
                 result => result?,
@@ -77,7 +77,7 @@ impl Directories {
         let mut folders = BTreeSet::new();
         for (index, directory) in self.online().filter(|_| self.set().count() > 1) {
             // The search itself reports a directory that cannot be listed.
-            let partitions = lock(&directory).directory.partitions().unwrap_or_default();
+            let partitions = directory.files().partitions().unwrap_or_default();
             folders.extend(partitions.into_iter().map(|partition| (index, partition)));
         }
         folders
@@ -99,12 +99,12 @@ impl Directories {
     fn find_in(
         &self,
         index: DirIndex,
-        directory: &Directory,
+        directory: &DataDirectory,
         (image, own): (&ClusterImage, BrokerId),
         contested: &BTreeSet<TopicPartition>,
         found: &mut HashMap<String, BTreeMap<PartitionId, Found>>,
     ) -> Result<(), DirectoryError> {
-        for partition in directory.directory.partitions()? {
+        for partition in directory.partitions()? {
             if partition.to_string() == LOG_DIR {
                 continue; // belongs to the controller
             }
@@ -116,9 +116,9 @@ impl Directories {
             // The metadata may still name the directory in which a move was deleting the original. An unreadable directory
             // fails when its log is opened.
             let is_remnant = contested.contains(&partition)
-                && closed_log::is_remnant(&directory.directory.partition_dir(&partition)).unwrap_or(false);
+                && closed_log::is_remnant(&directory.partition_dir(&partition)).unwrap_or(false);
             let Some(topic) = topic.filter(|_| !is_remnant) else {
-                rename_stray(&directory.directory, &partition, Stray::Unused)?;
+                rename_stray(directory, &partition, Stray::Unused)?;
                 continue;
             };
             let assigned = assigned(topic, partition.partition, own);
@@ -128,7 +128,7 @@ impl Directories {
             let is_replaced =
                 self.set().assigned(assigned) != Assigned::To(index) && is_recreated(image, key, own);
             if is_replaced || is_stray(self.set(), directory, &partition, topic, (index, assigned), other)? {
-                rename_stray(&directory.directory, &partition, Stray::Unused)?;
+                rename_stray(directory, &partition, Stray::Unused)?;
                 continue;
             }
             of_topic.insert(partition.partition, read(index, directory, &partition, topic));
@@ -150,7 +150,7 @@ impl Directories {
     ) -> HashMap<TopicIdPartition, Found> {
         let mut missing = HashMap::new();
         for (index, directory) in self.online() {
-            let directory = lock(&directory);
+            let directory = directory.files();
             for topic in image.topics() {
                 if !directory.has_checkpoints_of(&topic.name, topic.id) {
                     continue;
@@ -165,7 +165,7 @@ impl Directories {
                     }
                     let name = TopicPartition::new(&*topic.name, *id);
                     let key = TopicIdPartition::new(topic.id, *id);
-                    if directory.directory.has_checkpoint(&name) && !is_recreated(image, key, own) {
+                    if directory.has_checkpoint(&name) && !is_recreated(image, key, own) {
                         missing.insert(key, read(index, &directory, &name, topic));
                     }
                 }
@@ -183,13 +183,13 @@ impl Directories {
             return Ok(());
         }
         for (index, directory) in self.online() {
-            let directory = lock(&directory);
-            for partition in directory.directory.partitions()? {
+            let directory = directory.files();
+            for partition in directory.partitions()? {
                 let chosen = found
                     .get(&partition.topic)
                     .and_then(|of_topic| of_topic.get(&partition.partition));
                 if chosen.is_some_and(|chosen| chosen.dir != index) {
-                    rename_stray(&directory.directory, &partition, Stray::ExtraCopy)?;
+                    rename_stray(&directory, &partition, Stray::ExtraCopy)?;
                 }
             }
         }
@@ -211,7 +211,7 @@ fn is_recreated(image: &ClusterImage, key: TopicIdPartition, own: BrokerId) -> b
 /// Whether the partition must not be served from this directory.
 fn is_stray(
     set: &LogDirs,
-    directory: &Directory,
+    directory: &DataDirectory,
     partition: &TopicPartition,
     topic: &TopicImage,
     (here, assigned): (DirIndex, DirectoryId),
@@ -226,7 +226,7 @@ fn is_stray(
     // In an unexpected directory: either it was moved, or it belongs to a deleted topic of the same name.
     let is_expected_elsewhere = matches!(set.assigned(assigned), Assigned::To(_));
     let id = if is_expected_elsewhere {
-        directory.directory.topic_id(partition)?
+        directory.topic_id(partition)?
     } else {
         None // A directory of a deleted topic is renamed when the log is opened.
     };
@@ -235,21 +235,20 @@ fn is_stray(
 
 pub(super) fn read(
     index: DirIndex,
-    directory: &Directory,
+    directory: &DataDirectory,
     partition: &TopicPartition,
     topic: &TopicImage,
 ) -> Found {
     let is_known = directory.has_checkpoints_of(&partition.topic, topic.id);
-    let known = &directory.directory;
     let state = if is_known {
-        known.open_state(partition)
+        directory.open_state(partition)
     } else {
         OpenState::default()
     };
     Found {
         dir: index,
-        state: with_log_start(state, known.was_clean()),
-        high_watermark: known.high_watermark(partition).filter(|_| is_known),
+        state: with_log_start(state, directory.was_clean()),
+        high_watermark: directory.high_watermark(partition).filter(|_| is_known),
         replay: TailFindings::default(),
     }
 }

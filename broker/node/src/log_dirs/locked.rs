@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use config::BrokerConfig;
+use engine::LogDirectory;
 use engine::directory::{DataDirectory, DirectoryError as EngineError, MetaProperties};
 use engine::log::partition_metadata::to_base64;
 use metadata::image::ClusterImage;
@@ -13,7 +14,7 @@ use types::{BrokerId, DirectoryId, TopicPartition, UuidText};
 use uuid::Uuid;
 
 use super::adoption::{Metadata, check_complete, check_metadata_closed};
-use super::directories::{Directories, Directory};
+use super::directories::Directories;
 use super::error::DirectoryError;
 use super::first_release;
 use super::first_start;
@@ -36,9 +37,9 @@ pub struct Locked {
 }
 
 enum Attempt {
-    Open(Box<Directory>, DirectoryId),
+    Open(Box<LogDirectory>, DirectoryId),
     /// Locked, without an identity. It will get this id.
-    New(Box<DataDirectory>, DirectoryId),
+    New(Box<LogDirectory>, DirectoryId),
     Failed(String),
     /// It does not exist. The metadata tells whether it is new or lost.
     Missing,
@@ -91,6 +92,14 @@ impl Locked {
             };
             locked.dirs.push((path, attempt));
         }
+        if let Some(dir) = &config.journal.dir {
+            locked
+                .check_journal_dir(dir)
+                .map_err(|source| DirectoryError::JournalDir {
+                    dir: dir.clone(),
+                    source,
+                })?;
+        }
         if let (Some(configured), Some(found)) = (&config.first_cluster_id, locked.cluster_id())
             && configured != found
         {
@@ -101,6 +110,19 @@ impl Locked {
             );
         }
         Ok(locked)
+    }
+
+    /// Creates the directory of the journals. Without it, each log would quietly sync its own segments.
+    fn check_journal_dir(&self, dir: &Path) -> std::io::Result<()> {
+        if self.dirs.iter().any(|(log_dir, _)| dir.starts_with(log_dir)) {
+            return Err(std::io::Error::other("it must be outside of log.dirs"));
+        }
+        let missing_count = dir.ancestors().take_while(|above| is_missing(above)).count();
+        let probe = dir.join(format!("ringlog-probe-{}", new_id()));
+        reactor::disk::create_dir_all(&probe)?;
+        reactor::disk::remove_dir_all(&probe)?;
+        let mut parents = dir.ancestors().skip(1).take(missing_count);
+        parents.try_for_each(reactor::disk::sync_dir)
     }
 
     /// Like [`Locked::open`], but waits up to `timeout` for directories that another process has locked. A process that was
@@ -147,7 +169,7 @@ impl Locked {
         }
         self.identify_new()?;
         match self.dirs.first() {
-            Some((_, Attempt::Open(directory, id))) => self.write_identity(&directory.directory, *id),
+            Some((_, Attempt::Open(directory, id))) => self.write_identity(&directory.files(), *id),
             _ => Ok(()),
         }
     }
@@ -155,8 +177,7 @@ impl Locked {
     /// Whether any directory has partitions.
     pub fn has_records(&self) -> bool {
         let open = self.dirs.iter().filter_map(|(_, attempt)| match attempt {
-            Attempt::Open(directory, _) => Some(&directory.directory),
-            Attempt::New(directory, _) => Some(&**directory),
+            Attempt::Open(directory, _) | Attempt::New(directory, _) => Some(directory.files()),
             Attempt::Failed(_) | Attempt::Missing => None,
         });
         let is_record = |partition: &TopicPartition| partition.to_string() != LOG_DIR;
@@ -173,8 +194,8 @@ impl Locked {
     pub fn check_no_reuse(&self) -> Result<(), DirectoryError> {
         for (path, attempt) in &self.dirs {
             if let Attempt::Open(directory, _) = attempt
-                && !directory.directory.was_clean()
-                && !directory.directory.reusing_partitions()?.is_empty()
+                && !directory.files().was_clean()
+                && !directory.files().reusing_partitions()?.is_empty()
             {
                 return Err(DirectoryError::ReusedSegmentLeft {
                     dir: path.clone(),
@@ -189,14 +210,14 @@ impl Locked {
     /// Opens the directory with the metadata log, and begins or continues its first start.
     fn take_first(&mut self, path: &Path) -> Result<Attempt, DirectoryError> {
         check_metadata_closed(path)?;
-        let directory = DataDirectory::open(path)?;
+        let directory = LogDirectory::lock(path)?;
         let id = first_start::begin(path, self.store, new_id())?;
         self.identify(path, directory, id)
     }
 
     /// Locks a directory and reads its identity. A new one gets its identity here.
     fn take(&mut self, path: &Path) -> Result<Attempt, DirectoryError> {
-        let directory = DataDirectory::open(path)?;
+        let directory = LogDirectory::lock(path)?;
         self.identify(path, directory, None)
     }
 
@@ -204,10 +225,10 @@ impl Locked {
     fn identify(
         &mut self,
         path: &Path,
-        directory: DataDirectory,
+        directory: LogDirectory,
         id: Option<Uuid>,
     ) -> Result<Attempt, DirectoryError> {
-        let found = directory.meta_properties()?;
+        let found = directory.files().meta_properties()?;
         if let Some(found) = &found {
             self.check(path, found)?;
         }
@@ -235,7 +256,7 @@ impl Locked {
         // broker can serve the cluster.
         let lacks_id = found.as_ref().is_some_and(|found| found.directory_id.is_none());
         if found.as_ref() != Some(&identity) && !lacks_id {
-            directory.write_meta_properties(&identity)?;
+            directory.files().write_meta_properties(&identity)?;
         }
         let id = DirectoryId(identity.directory_id.unwrap_or_default());
         let same = self
@@ -248,7 +269,7 @@ impl Locked {
                 other: other.clone(),
             });
         }
-        Ok(Attempt::Open(Box::new(Directory::new(directory)), id))
+        Ok(Attempt::Open(Box::new(directory), id))
     }
 
     fn check(&self, path: &Path, found: &MetaProperties) -> Result<(), DirectoryError> {
@@ -325,7 +346,7 @@ impl Locked {
             let Attempt::Open(directory, id) = &self.dirs[position].1 else {
                 continue;
             };
-            let begun = self.begin_one(&directory.directory, *id);
+            let begun = self.begin_one(&directory.files(), *id);
             match begun {
                 Err(error) if position == 0 || !is_of_one_directory(&error) => return Err(error),
                 Err(error) => self.dirs[position].1 = Attempt::Failed(error.to_string()),
@@ -414,8 +435,11 @@ fn is_of_one_directory(error: &DirectoryError) -> bool {
         | DirectoryError::Incomplete { .. }
         | DirectoryError::MetadataDirectoryLost { .. }
         | DirectoryError::ReusedSegmentLeft { .. }
+        | DirectoryError::JournalDir { .. }
         | DirectoryError::Controller(_) => false,
-        DirectoryError::List { .. } | DirectoryError::Stray { .. } | DirectoryError::TopicIds { .. } => true,
+        DirectoryError::Engine(EngineError::Journal(_))
+        | DirectoryError::List { .. }
+        | DirectoryError::Stray { .. } => true,
     }
 }
 

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 use metadata::image::{ClusterImage, TopicImage};
 use types::{BrokerId, PartitionId, TopicPartition};
 
-use super::directories::{Directories, lock};
+use super::directories::Directories;
 use super::found::{Found, assigned, read};
 use super::set::{Assigned, DirIndex};
 
@@ -55,13 +55,13 @@ impl Directories {
         self.online()
             .filter(|(index, _)| *index != here)
             .find_map(|(index, directory)| {
-                let found = read(index, &lock(&directory), partition, topic);
+                let found = read(index, &directory.files(), partition, topic);
                 found.state.recovery_point.is_some().then_some(found)
             })
     }
 
     fn was_clean(&self, dir: DirIndex) -> bool {
-        let files = self.set().get(dir).files();
-        files.is_some_and(|files| lock(&files).directory.was_clean())
+        let directory = self.set().get(dir).directory();
+        directory.is_some_and(|directory| directory.files().was_clean())
     }
 }

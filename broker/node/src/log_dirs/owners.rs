@@ -7,14 +7,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use config::BrokerConfig;
-use engine::directory::PartitionCheckpoint;
 use engine::journal::{Owner, Owners};
 use metadata::image::{ClusterImage, ConfigResource, ResourceKind, TopicImage};
 use types::{BrokerId, Offset, TopicIdPartition, TopicPartition};
 
 use super::found::{Found, FoundPartitions, assigned};
 use super::replay::ReplayProgress;
-use super::set::{Assigned, DirIndex, LogDir};
+use super::set::{Assigned, DirIndex};
 
 /// The partitions of one directory at the start.
 pub(super) struct DirectoryOwners {
@@ -80,29 +79,11 @@ impl Owners for &DirectoryOwners {
 
     fn store_recovery_point(&self, key: TopicIdPartition, offset: Offset) -> io::Result<()> {
         let topic = self.image.topic(key.topic_id).ok_or(io::ErrorKind::NotFound)?;
-        store_recovery_point(self.last.set.get(self.dir), &topic.name, key, offset)
-    }
-}
-
-/// Writes the recovery point of one partition to the checkpoint file. Blocking.
-pub(super) fn store_recovery_point(
-    dir: &LogDir,
-    topic: &str,
-    key: TopicIdPartition,
-    offset: Offset,
-) -> io::Result<()> {
-    let checkpoint = PartitionCheckpoint {
-        partition: TopicPartition::new(topic, key.partition),
-        recovery_point: Some(offset),
-        log_start: None,
-        high_watermark: None,
-        cleaned: None,
-    };
-    dir.add_checkpoint(&checkpoint, key.topic_id)
-        .map_err(|error| match error.is_disk_full() {
-            true => io::ErrorKind::StorageFull.into(),
-            false => io::Error::other(error),
+        let directory = self.last.set.get(self.dir).directory();
+        directory.map_or(Ok(()), |directory| {
+            directory.store_recovery_point(&topic.name, key, offset)
         })
+    }
 }
 
 fn is_compacted(config: &BrokerConfig, image: &ClusterImage, topic: &str) -> bool {

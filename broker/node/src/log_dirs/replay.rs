@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use config::BrokerConfig;
-use engine::journal::{JournalError, Owners, Replayed, replay};
+use engine::journal::{JournalError, Replayed};
 use engine::log::{is_disk_failure, is_disk_full};
 use metadata::image::ClusterImage;
 use types::LeanCollect;
@@ -49,7 +49,7 @@ impl fmt::Display for ReplayProgress {
 }
 
 /// Replays the journals of every directory. A directory with an unreadable journal goes offline. On a full disk, the
-/// replay ends in the background: see `pending_replay`.
+/// replay ends in the background: see [`engine::directory::PendingReplay`].
 pub async fn replay_journals(
     last: &mut FoundPartitions,
     image: &Arc<ClusterImage>,
@@ -100,18 +100,9 @@ pub async fn replay_journals(
 /// Also returns the other directories that have got entries, or should have. Blocking.
 fn replay_directory(owners: DirectoryOwners) -> (Result<Replayed, JournalError>, BTreeSet<DirIndex>) {
     let dir = owners.last.set.get(owners.dir);
-    let replayed = replay(dir.path(), &owners);
-    match &replayed {
-        Err(JournalError::NoRoom(part)) => {
-            let waiting = part
-                .waiting
-                .iter()
-                .filter_map(|key| Some((*key, (&owners).owner(*key)?)));
-            dir.replay().begin(waiting.lean_collect());
-        }
-        Ok(_) => dir.replay().end(),
-        Err(_) => {}
-    }
+    let replayed = dir
+        .directory()
+        .map_or(Ok(Replayed::default()), |directory| directory.replay(&owners));
     (replayed, owners.receivers.into_inner())
 }
 
@@ -126,11 +117,10 @@ async fn resume_when_room(set: Arc<LogDirs>, index: DirIndex, image: Arc<Cluster
         if !has_gained && reactor::now().saturating_since(tried_at) < RESUME_AFTER {
             continue;
         }
-        let shared = set.clone();
-        let resumed = reactor::background(move || {
-            let dir = shared.get(index);
-            (dir.replay().resume(dir), reactor::disk::space(dir.path()))
-        });
+        let Some(own) = dir.directory().cloned() else {
+            return;
+        };
+        let resumed = reactor::background(move || (own.resume_replay(), reactor::disk::space(own.path())));
         let (resumed, space) = resumed.await;
         // The last measurement may be from before the disk filled up again. Compared with that, no later one shows a gain.
         free_before = space.map_or(free_before, |space| space.free);
@@ -171,7 +161,6 @@ fn report(dir: &LogDir, image: &ClusterImage, replayed: &Replayed) {
         );
     }
     if replayed.frames_lost > 0 {
-        dir.replay().note_lost_frames();
         tracing::warn!(dir = %dir.path().display(), frames = replayed.frames_lost,
             "frames of the journal are unreadable: partitions may lack their last records");
     }

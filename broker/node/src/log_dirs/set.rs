@@ -2,9 +2,10 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
-use engine::directory::PartitionCheckpoint;
+use engine::LogDirectory;
+use engine::directory::{PartitionCheckpoint, PendingReplay, reserved_bytes};
 use reactor::disk::Space;
 use types::DirectoryId;
 use uuid::Uuid;
@@ -12,31 +13,7 @@ use uuid::Uuid;
 use super::claims::Claims;
 use super::cordon::Cordon;
 use super::deletions::Deletions;
-use super::directories::{Directory, lock};
 use super::error::DirectoryError;
-use super::pending_replay::PendingReplay;
-
-/// Free space that producers and followers must leave for the metadata log, group offsets, checkpoints and deletions.
-/// `engine::log` has the same limit, but checks it only after a log has grown by some amount. This one also
-/// sees many logs that grow a little.
-pub const RESERVED_BYTES: u64 = 16 << 20;
-
-/// Additional free space per shard, for records that are acknowledged but not in segments yet. A guess:
-/// segments are written at the speed of the disk.
-const RESERVED_PER_SHARD_BYTES: u64 = 8 << 20;
-/// The size of the smallest journal.
-const RESERVED_PER_SHARD_BYTES_MIN: u64 = 2 << 20;
-
-/// The free space below which a directory is full. On a small disk, the shards reserve only a quarter. That is enough for all records
-/// in their journals, which shrink to an eighth.
-pub fn reserved_bytes(disk_bytes: u64, shard_count: usize) -> u64 {
-    let shard_count = shard_count as u64;
-    let (least, most) = (
-        shard_count * RESERVED_PER_SHARD_BYTES_MIN,
-        shard_count * RESERVED_PER_SHARD_BYTES,
-    );
-    RESERVED_BYTES + (disk_bytes / 4).clamp(least, most)
-}
 
 /// A directory's position in `log.dirs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -58,8 +35,8 @@ pub struct LogDir {
     /// `None`: it failed before its id was read.
     id: Option<DirectoryId>,
     failure: OnceLock<String>,
-    /// Its lock and checkpoint files. `None`: never opened.
-    files: Option<Arc<Mutex<Directory>>>,
+    /// `None`: never opened.
+    directory: Option<Arc<LogDirectory>>,
     /// Free space is too low for producers. Reads, deletions and the broker's own writes continue.
     is_full: AtomicBool,
     /// Size of the file system as last measured. 0: not measured yet.
@@ -67,25 +44,23 @@ pub struct LogDir {
     free_bytes: AtomicU64,
     claims: Claims,
     reusable_bytes: Arc<AtomicU64>,
-    replay: PendingReplay,
     /// Partitions assigned to the directory, with or without files.
     partition_count: AtomicUsize,
     truncation_count: AtomicU64,
 }
 
 impl LogDir {
-    pub fn online(path: PathBuf, id: DirectoryId, files: Option<Directory>) -> LogDir {
+    pub fn online(path: PathBuf, id: DirectoryId, directory: Option<LogDirectory>) -> LogDir {
         LogDir {
             path,
             id: Some(id),
             failure: OnceLock::new(),
-            files: files.map(|files| Arc::new(Mutex::new(files))),
+            directory: directory.map(Arc::new),
             is_full: AtomicBool::new(false),
             total_bytes: AtomicU64::new(0),
             free_bytes: AtomicU64::new(0),
             reusable_bytes: Arc::default(),
             claims: Claims::default(),
-            replay: PendingReplay::default(),
             partition_count: AtomicUsize::new(0),
             truncation_count: AtomicU64::new(0),
         }
@@ -96,13 +71,12 @@ impl LogDir {
             path,
             id: None,
             failure: OnceLock::from(why),
-            files: None,
+            directory: None,
             is_full: AtomicBool::new(false),
             total_bytes: AtomicU64::new(0),
             free_bytes: AtomicU64::new(0),
             reusable_bytes: Arc::default(),
             claims: Claims::default(),
-            replay: PendingReplay::default(),
             partition_count: AtomicUsize::new(0),
             truncation_count: AtomicU64::new(0),
         }
@@ -116,8 +90,8 @@ impl LogDir {
         self.id
     }
 
-    pub(super) fn files(&self) -> Option<Arc<Mutex<Directory>>> {
-        self.files.clone()
+    pub fn directory(&self) -> Option<&Arc<LogDirectory>> {
+        self.directory.as_ref()
     }
 
     /// Writes a partition's checkpoint at once. Blocking.
@@ -126,8 +100,8 @@ impl LogDir {
         checkpoint: &PartitionCheckpoint,
         topic_id: Uuid,
     ) -> Result<(), DirectoryError> {
-        match &self.files {
-            Some(files) => lock(files).add(checkpoint, topic_id),
+        match &self.directory {
+            Some(directory) => Ok(directory.files().add_checkpoint_of(checkpoint, topic_id)?),
             None => Ok(()),
         }
     }
@@ -139,10 +113,12 @@ impl LogDir {
         checkpoint: &PartitionCheckpoint,
         topic_id: Uuid,
     ) -> Result<(), DirectoryError> {
-        let Some(files) = &self.files else { return Ok(()) };
-        let mut files = lock(files);
+        let Some(directory) = &self.directory else {
+            return Ok(());
+        };
+        let mut files = directory.files();
         self.truncation_count.fetch_add(1, Ordering::AcqRel);
-        files.add(checkpoint, topic_id)
+        Ok(files.add_checkpoint_of(checkpoint, topic_id)?)
     }
 
     /// Number of truncated logs. Compare it while holding the lock on the files.
@@ -151,7 +127,9 @@ impl LogDir {
     }
 
     pub fn replay(&self) -> &PendingReplay {
-        &self.replay
+        static NOTHING: PendingReplay = PendingReplay::new();
+        self.directory()
+            .map_or(&NOTHING, |directory| directory.pending_replay())
     }
 
     pub fn is_online(&self) -> bool {
@@ -339,15 +317,6 @@ mod tests {
 
     fn id(number: u128) -> DirectoryId {
         DirectoryId(Uuid::from_u128(number))
-    }
-
-    /// Breaks in production: on a host with 128 cores, an empty volume of 1 GiB counts as full.
-    #[test]
-    fn the_reserve_shrinks_only_on_a_small_disk() {
-        assert_eq!(reserved_bytes(1 << 40, 128), 1040 << 20);
-        assert_eq!(reserved_bytes(1 << 30, 2), 32 << 20);
-        assert_eq!(reserved_bytes(1 << 30, 64), 272 << 20);
-        assert_eq!(reserved_bytes(1 << 30, 256), 528 << 20);
     }
 
     /// Breaks in production: monitoring shows an unmeasured disk as empty, or free space on a failed one.

@@ -24,7 +24,7 @@ const INTERVAL_MAX_US: u64 = 800;
 #[derive(Debug, Default)]
 pub struct WithheldCpu {
     total_ms: AtomicU64,
-    /// Read by the journals of all shards.
+    /// Read by the journals of all log directories.
     write_interval_us: Arc<AtomicU64>,
 }
 

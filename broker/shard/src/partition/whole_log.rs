@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use bytes::BytesMut;
 use engine::batch::{Batch, BatchError, Batches};
-use engine::log::damage::{Damage, DamageAt};
+use engine::log::{Damage, DamageAt};
 use engine::log::{Log, LostMarkers, ReadError, ReadFrom, ReadSlice};
 use engine::planted::{self, Bug};
 use reactor::SendChunk;

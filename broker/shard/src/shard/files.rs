@@ -21,8 +21,6 @@ pub(super) async fn release(shard: Rc<Shard>) {
         }
         // Unsynced files stay open: the kernel reports a failed write-back only through a descriptor that was
         // open at the time.
-        for directory in shard.directories() {
-            directory.request_checkpoint();
-        }
+        shard.logs().for_each(engine::ShardLogs::request_checkpoint);
     }
 }

@@ -495,7 +495,7 @@ fn add_new(shard: &Rc<Shard>, topic: &TopicImage, index: PartitionId) {
     add(shard, key, dir.map(ClosedPartition::new));
     // Otherwise the first produce would wait for the zeros of the journal's first file: 35 ms on a cloud disk.
     if let Some(dir) = dir.filter(|dir| shard.directory(*dir).claim_first_opening()) {
-        reactor::spawn(super::maintenance::open_journal(shard.clone(), dir)).detach();
+        reactor::spawn(super::log_directory::open_journal(shard.clone(), dir)).detach();
     }
     shard.replication.role_changes.note(key);
     follow_leader(shard, key, partition);

@@ -7,10 +7,10 @@ use std::time::Duration;
 use engine::clock::MajorityTime;
 use engine::log::{CompactError, Purging, ReadError, ScrubRules};
 use engine::planted::{self, Bug};
-use node::log_dirs::DirIndex;
 use types::Timestamp;
 
-use super::{Shard, ShardId, failed_logs, files, idle, old_journals, strays};
+use super::log_directory::{erase_old_journals, open_journal};
+use super::{Shard, ShardId, failed_logs, files, idle, strays};
 use crate::partition::Partition;
 use crate::replication::damage;
 
@@ -35,10 +35,10 @@ pub fn start(shard: &Rc<Shard>) {
     reactor::spawn(retain(shard.clone())).detach();
     reactor::spawn(idle::close_idle(shard.clone())).detach();
     reactor::spawn(idle::visit_closed(shard.clone())).detach();
-    for directory in shard.directories() {
-        reactor::spawn(old_journals::erase(shard.clone(), directory.index())).detach();
-    }
     if shard.id() == ShardId(0) {
+        for directory in shard.directories() {
+            reactor::spawn(erase_old_journals(shard.clone(), directory.index())).detach();
+        }
         reactor::spawn(strays::delete_former_replicas(shard.clone())).detach();
     }
     if shard.node.config.log.cleaner_enabled {
@@ -72,7 +72,9 @@ async fn upkeep(shard: Rc<Shard>) {
             let Some(partition) = shard.partitions.opened(&key) else {
                 continue;
             };
-            shard.directory(partition.dir()).attach(&partition.log);
+            if let Some(logs) = shard.directory(partition.dir()).logs() {
+                logs.attach(&partition.log);
+            }
             if let Err(error) = partition.log.maintain(Timestamp(reactor::wall_ms())) {
                 shard.disk_failed(&partition);
                 tracing::debug!(topic = %partition.topic, partition = partition.id.partition.0, %error, "cannot maintain a log");
@@ -86,13 +88,6 @@ async fn upkeep(shard: Rc<Shard>) {
             failed_logs::close_if_failed(&shard, &key);
             reactor::yield_turn().await;
         }
-    }
-}
-
-/// In a task of its own, because filling a journal's file takes a while.
-pub(super) async fn open_journal(shard: Rc<Shard>, dir: DirIndex) {
-    if !shard.partitions.is_stopping() {
-        shard.directory(dir).journal().await;
     }
 }
 

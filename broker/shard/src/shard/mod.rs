@@ -20,7 +20,6 @@ mod marks;
 mod mesh;
 mod move_pace;
 mod moving;
-mod old_journals;
 mod open_queue;
 mod opening;
 mod partitions;

@@ -372,7 +372,9 @@ async fn swap(
     moving.check()?;
     partition.log.close().await?;
     let end = partition.log.end_offset();
-    shard.directory(partition.dir()).release(*key, end).await;
+    if let Some(logs) = shard.directory(partition.dir()).logs() {
+        logs.release(*key, end).await;
+    }
     *queue.closed.borrow_mut() = partition.to_closed();
     if let Some(last_state) = &mut queue.closed.borrow_mut().last_state {
         last_state.state.clean = true;

@@ -4,14 +4,11 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
-use engine::directory::{closed_log, stray_dir};
-use engine::journal::Journal;
-use engine::log::file_name::PARTITION_METADATA;
-use engine::log::{DiskFault, Log, LogConfig, OpenError, OpenState, RecoveryReport, partition_metadata};
+use engine::directory::{OpenLogError, closed_log};
+use engine::log::{DiskFault, Log, OpenState, RecoveryReport};
 use metadata::image::TopicImage;
 use node::log_dirs::{ClosedPartition, DirIndex, DirectoryError, LastState};
-use types::{ErrorCode, LeaderEpoch, Offset, PartitionId, TopicIdPartition};
-use uuid::Uuid;
+use types::{ErrorCode, LeaderEpoch, Offset, PartitionId, TopicIdPartition, TopicPartition};
 
 use super::Shard;
 use super::directory_reports;
@@ -31,11 +28,13 @@ const DELETION_CHECK_EVERY: Duration = Duration::from_millis(10);
 #[derive(Debug, thiserror::Error)]
 enum OpenFailure {
     #[error("{0}")]
-    Open(#[from] OpenError),
+    Open(#[from] OpenLogError),
+    #[error("the log directory is offline")]
+    DirectoryOffline,
     #[error("{0}")]
     Disk(#[from] DiskFault),
-    #[error("partition.metadata: {0}")]
-    Metadata(#[from] std::io::Error),
+    #[error("cannot look at the partition's directory: {0}")]
+    Listing(#[from] std::io::Error),
     #[error("{0}")]
     Checkpoint(#[from] DirectoryError),
     #[error("the disk is too full for another partition")]
@@ -324,8 +323,15 @@ async fn open(
     }
     let config = topic_config::resolve(shard, &shard.image(), &topic.name);
     let log_config = Rc::new(topic_config::log_config(shard, &config, &shard.dynamic()));
-    let journal = shard.directory(dir).journal().await;
-    let (log, report) = open_log(&path, topic.id, log_config, state, journal.as_ref()).await?;
+    let name = TopicPartition::new(&*topic.name, key.partition);
+    let directory = shard.directory(dir);
+    let logs = directory.logs().ok_or(OpenFailure::DirectoryOffline)?;
+    let opened = logs.open(&name, topic.id, log_config, state).await;
+    directory.look();
+    let (log, report) = opened?;
+    if report.truncation.is_some() || report.segments_checked > 0 {
+        tracing::debug!(partition = %log.partition(), ?report, "recovered");
+    }
     if is_alone_with_bucket {
         let is_recovering = partition.is_some_and(|partition| shard.is_recovering(partition));
         let failure = match config.remote.is_tiered {
@@ -493,74 +499,6 @@ fn topic_of(shard: &Shard, key: &TopicIdPartition) -> Result<std::sync::Arc<Topi
         .topic(key.topic_id)
         .cloned()
         .ok_or(OpenFailure::Deleted)
-}
-
-/// Opens the log of exactly this topic. The directory may belong to a deleted topic of the same name, if the
-/// process ended before deleting it. Those records must not appear in the new topic, so the directory is
-/// renamed first. It is not deleted: if the damage is in the topic id, the records may be the only copy.
-async fn open_log(
-    directory: &Path,
-    topic_id: Uuid,
-    config: Rc<LogConfig>,
-    state: OpenState,
-    journal: Option<&Journal>,
-) -> Result<(Log, RecoveryReport), OpenFailure> {
-    name_topic(directory, topic_id).await?;
-    let (log, report) = Log::open(directory, config, state, journal).await?;
-    if report.truncation.is_some() || report.segments_checked > 0 {
-        tracing::debug!(partition = %log.partition(), ?report, "recovered");
-    }
-    Ok((log, report))
-}
-
-/// Writes the topic id into the directory before the first record. On a helper thread, because it syncs three
-/// times.
-async fn name_topic(directory: &Path, topic_id: Uuid) -> Result<(), OpenFailure> {
-    let directory = directory.to_owned();
-    Ok(reactor::background_disk(move || write_topic_name(&directory, topic_id)).await?)
-}
-
-/// Also syncs the parent directory. Timeline of the loss otherwise: the topic is created, records are synced
-/// and acknowledged, power fails. The log directory has no entry for the partition's directory, and all
-/// records are lost.
-fn write_topic_name(directory: &Path, topic_id: Uuid) -> std::io::Result<()> {
-    let path = directory.join(PARTITION_METADATA);
-    if reactor::disk::exists(&path) {
-        // An unreadable file makes the open fail, and the error names it.
-        let found = partition_metadata::parse(&reactor::disk::read(&path)?);
-        if found.map_or(true, |found| found == topic_id) {
-            return Ok(());
-        }
-        check_spelling(directory)?;
-        let stray = stray_dir(directory);
-        tracing::warn!(dir = %directory.display(), stray = %stray.display(), "renamed the directory of a deleted topic with the same name");
-        reactor::disk::rename(directory, &stray)?;
-    }
-    if let Some(parent) = directory.parent()
-        && !reactor::disk::exists(parent)
-    {
-        // The disk was unmounted. Do not write into the empty mount point.
-        return Err(std::io::ErrorKind::NotFound.into());
-    }
-    reactor::disk::create_dir_all(directory)?;
-    // Only now, because two shards may create the directory at once.
-    check_spelling(directory)?;
-    // Sync before writing the file: its existence means that these steps are done.
-    directory.parent().map_or(Ok(()), reactor::disk::sync_dir)?;
-    // Atomic, because half a file would keep the partition from opening.
-    reactor::disk::write_atomic(&path, partition_metadata::encode(topic_id).as_bytes())
-}
-
-/// Timeline of the loss otherwise: the file system ignores case. The topic `Orders` finds the directory of `orders`, and renames it as
-/// that of a deleted topic.
-fn check_spelling(directory: &Path) -> std::io::Result<()> {
-    match reactor::disk::is_case_alias(directory)? {
-        true => Err(std::io::Error::other(
-            "the file system ignores case, and has this directory with another spelling: use another topic name, or a \
-             case-sensitive file system",
-        )),
-        false => Ok(()),
-    }
 }
 
 impl Slot {

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::ShardLogs;
 use engine::thresholds;
 use futures_util::StreamExt;
 use futures_util::future::LocalBoxFuture;
@@ -23,7 +24,6 @@ use reactor::oneshot;
 use types::TopicIdPartition;
 
 use super::Shard;
-use super::log_directory::LogDirectory;
 use super::router::serve_mailbox;
 use super::{ConnectClients, ShardPorts, image_changes, maintenance};
 
@@ -242,7 +242,7 @@ async fn sync_together(shard: &Shard) {
     for partition in opened {
         partition.log.prepare_close().await;
     }
-    reactor::join_all(shard.directories().iter().map(LogDirectory::checkpoint)).await;
+    reactor::join_all(shard.logs().map(ShardLogs::checkpoint)).await;
 }
 
 /// A log directory went offline: wakes requests that wait for its partitions, so that they fail.

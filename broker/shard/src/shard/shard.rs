@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use config::BrokerDynamic;
-use engine::journal::JournalConfig;
+use engine::ShardLogs;
 use engine::journal::JournalMetrics;
-use engine::log::{RecordCache, ReuseSpace};
+use engine::log::RecordCache;
 use engine::planted::{self, Bug};
 use futures_util::future::Either;
 use metadata::controller::{ApiError, Request, Response};
@@ -32,7 +32,7 @@ use super::cluster_view::ClusterView;
 use super::deletion::DeletionQueue;
 use super::directory_reports::DirectoryReports;
 use super::flag::Flag;
-use super::log_directory::LogDirectory;
+use super::log_directory::ShardDirectory;
 use super::marked_moves::MarkedMoves;
 use super::marks::Marks;
 use super::moving::Moves;
@@ -62,7 +62,7 @@ pub struct Shard {
     pub(super) marked_moves: MarkedMoves,
     /// Notified after each image.
     pub(super) image_changed: Notify,
-    directories: OutlinedDrop<Vec<LogDirectory>>,
+    directories: OutlinedDrop<Vec<ShardDirectory>>,
     pub cache: RecordCache,
     /// To leaders on other brokers, for all requests but the fetches of followers.
     pub(super) connections: OutlinedDrop<ConnectionPool>,
@@ -96,16 +96,8 @@ impl Shard {
         let share_slots = (node.config.groups.share_session_count as usize).div_ceil(shard_count);
         let dynamic = topic_config::view(&node, &image).dynamic();
         let cache = node.cache_limit.cache();
-        let directories = node.log_dirs.iter().map(|(index, _)| {
-            LogDirectory::new(
-                index,
-                node.log_dirs.clone(),
-                router.own().0,
-                shard_count,
-                journal_config(&node, cache.clone()),
-            )
-        });
-        let directories: Vec<_> = directories.collect();
+        let open = |(index, _)| ShardDirectory::new(&node, index, shard_count, cache.clone());
+        let directories: Vec<_> = node.log_dirs.iter().map(open).collect();
         let authorization = ShardAuthorizer::new(node.id.0, node.authorizer.clone(), image.acls());
         authorization.audit.select(dynamic.audited);
         let shard = Rc::new(Shard {
@@ -143,19 +135,21 @@ impl Shard {
     }
 
     /// The shard's state for one log directory.
-    pub(super) fn directory(&self, dir: DirIndex) -> &LogDirectory {
+    pub(super) fn directory(&self, dir: DirIndex) -> &ShardDirectory {
         &self.directories[dir.index()]
     }
 
     /// Metrics of every journal of this shard.
     pub fn journal_metrics(&self) -> Vec<JournalMetrics> {
-        self.directories
-            .iter()
-            .filter_map(LogDirectory::metrics)
-            .collect()
+        self.logs().filter_map(ShardLogs::metrics).collect()
     }
 
-    pub(super) fn directories(&self) -> &[LogDirectory] {
+    /// The shard's logs in each directory that was online at the start.
+    pub(super) fn logs(&self) -> impl Iterator<Item = &ShardLogs> {
+        self.directories.iter().filter_map(ShardDirectory::logs)
+    }
+
+    pub(super) fn directories(&self) -> &[ShardDirectory] {
         &self.directories
     }
 
@@ -278,21 +272,6 @@ impl Shard {
     {
         let asked = (0..self.router.shard_count()).map(|index| self.on(ShardId(index), work.clone()));
         join_all(asked).await.into_iter().collect()
-    }
-}
-
-fn journal_config(node: &Node, cache: RecordCache) -> JournalConfig {
-    let limits = &node.config.journal;
-    JournalConfig {
-        file_bytes: limits.file_bytes,
-        files_max: limits.file_count as usize,
-        writes_in_flight_max: limits.inflight_write_count as usize,
-        write_interval_us: node.withheld_cpu.write_interval_us(),
-        unwritten_bytes_max: node.memory.unwritten_bytes,
-        kept_bytes_max: node.memory.kept_tail_bytes,
-        cache,
-        reuse: ReuseSpace::new(limits.reuse_bytes),
-        ..JournalConfig::default()
     }
 }
 

@@ -244,26 +244,30 @@ pub(super) const SECTION: Section = Section {
                  and shrinks while memory is short. Each core gets an equal part, at least 16 MiB. -1: 60 % of the \
                  memory that the process may use, after 256 MiB for each core, or less if requests and responses need the rest.",
             ),
+        string("ringlog.journal.dir").doc(
+            "A directory on another disk, for the journals of all log.dirs. The disks of log.dirs then get each \
+             byte once. After a crash, the broker needs this disk to start. Unset: each journal is in its log directory.",
+        ),
         long("ringlog.journal.file.bytes")
             .default("33554432")
             .between(1_048_576, 1_073_741_824)
             .bytes()
             .doc(
-                "Size of a journal file, rounded down to a multiple of 4096. Each core has its own journal \
-                 in each of log.dirs, which begins with one more file of 4 MiB if this size is larger. \
-                 The journals get smaller and fewer files if they would take more than an eighth of the disk.",
+                "Size of a journal file, rounded down to a multiple of 4096. Each of log.dirs has one journal, \
+                 which begins with one more file of 4 MiB if this size is larger. \
+                 A journal gets smaller and fewer files if it would take more than an eighth of the disk.",
             ),
         int("ringlog.journal.file.count")
             .default("8")
             .between(2, 1024)
             .doc(
-                "Number of files per journal. More: segments are synced less often, but a start after a \
-                 crash reads more.",
+                "Number of files to which a journal may grow, for each core. More: a checkpoint may take longer \
+                 before producers wait for it, but a start after a crash reads more.",
             ),
         int("ringlog.journal.inflight.writes")
             .default("4")
             .between(1, 256)
-            .doc("Maximum number of concurrent journal writes of one core."),
+            .doc("Maximum number of concurrent writes of one journal."),
         long("ringlog.log.reuse.bytes")
             .default("-1")
             .at_least(-1)

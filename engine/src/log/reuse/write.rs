@@ -37,11 +37,15 @@ impl State {
         let reused = self.active.reused.as_ref();
         reused.is_some_and(|reused| reused.covered == Some(self.active.tail.written()))
             && self.is_written_directly()
+            && self
+                .journal
+                .as_ref()
+                .is_some_and(|port| !port.journal.is_held_up())
     }
 
     pub(crate) fn is_large(&self, batch_bytes: usize) -> bool {
         let port = self.journal.as_ref();
-        port.is_some_and(|port| batch_bytes >= port.journal.config().receipt_bytes)
+        port.is_some_and(|port| batch_bytes >= port.journal.config().own_write_min_batch_bytes)
     }
 
     /// `None` if no commit needs such a write, or a whole sync is wanted anyway. The end of the reuse takes longer than a sync,

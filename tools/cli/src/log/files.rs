@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use engine::journal::format;
+use engine::journal::{self, format};
 use engine::log::file_name::{
     FileKind, FileName, LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, REMOTE_PART, Suffix,
 };
@@ -179,6 +179,12 @@ fn collect(dir: &Path, depth: usize, found: &mut Vec<LogFile>) -> Result<(), Cli
             }
             let file = LogFile::recognise(&absolute.join(&entry.name));
             found.extend(file.map(|file| LogFile { path, ..file }));
+        } else if let Some(log_dir) = journal::linked_from(&absolute.join(&entry.name)) {
+            let linked = journal::external_dir(log_dir).map_err(|error| CliError::File {
+                path,
+                source: std::io::Error::other(error),
+            })?;
+            linked.map_or(Ok(()), |linked| collect(&linked, 1, found))?;
         } else if depth > 1 {
             collect(&path, depth - 1, found)?;
         }

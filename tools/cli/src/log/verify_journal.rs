@@ -1,4 +1,4 @@
-//! Checks the journal files of one shard, alone and together.
+//! Checks the files of one journal, alone and together.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -117,7 +117,7 @@ mod tests {
     use super::*;
     use crate::log::journals::Journals;
     use engine::batch::BatchBuilder;
-    use engine::log::reuse::length::Length;
+    use engine::log::ReusedLength;
     use types::{Offset, Timestamp};
 
     fn batch(base: i64, value_bytes: usize) -> Vec<u8> {
@@ -163,7 +163,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("00000000000000000007.log");
         std::fs::write(&path, [batch(7, 10), batch(3, 10)].concat()).unwrap();
-        let length = Length {
+        let length = ReusedLength {
             base_offset: Offset(7),
             life: 1,
             bytes: batch(7, 10).len() as u64,

@@ -1,22 +1,21 @@
 //! The part of a journal's replay for which the disk had no space at the start.
 //!
 //! The broker starts all the same, so that topics can be deleted. The partitions whose segments lack records stay closed,
-//! and the journals stay on the disk. [`engine::journal::resume`] has the rules for the time until the replay is complete.
+//! and the journals stay on the disk. [`crate::journal::resume`] has the rules for the time until the replay is complete.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use engine::journal::{JournalError, Owner, Owners, Replayed, resume};
 use reactor::sync::lock;
 use types::{Offset, TopicIdPartition};
 
-use super::owners::store_recovery_point;
-use super::set::LogDir;
+use super::log_directory::LogDirectory;
+use crate::journal::{JournalError, Owner, Owners, Replayed, resume};
 
 /// The state of one log directory, shared by all threads. A poisoned lock is usable: a replay may be interrupted at any point.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct PendingReplay {
     is_pending: AtomicBool,
     /// Never locked during I/O, because the shards read it.
@@ -29,23 +28,41 @@ pub struct PendingReplay {
 }
 
 impl PendingReplay {
+    /// Nothing is pending.
+    #[allow(clippy::new_without_default)] // why: only a constant can serve a directory that was never opened
+    pub const fn new() -> PendingReplay {
+        PendingReplay {
+            is_pending: AtomicBool::new(false),
+            waiting: Mutex::new(BTreeMap::new()),
+            running: Mutex::new(()),
+            raised: Mutex::new(BTreeMap::new()),
+            has_lost_frames: AtomicBool::new(false),
+        }
+    }
+
     /// Call it before the shards start.
     pub(super) fn begin(&self, waiting: BTreeMap<TopicIdPartition, Owner>) {
         *lock(&self.waiting) = waiting;
         self.is_pending.store(true, Ordering::Release);
     }
 
-    pub(super) fn end(&self) {
-        lock(&self.waiting).clear();
-        self.is_pending.store(false, Ordering::Release);
-    }
-
-    pub(super) fn waiting_count(&self) -> usize {
+    pub fn waiting_count(&self) -> usize {
         lock(&self.waiting).len()
     }
 
-    pub(super) fn note_lost_frames(&self) {
-        self.has_lost_frames.store(true, Ordering::Release);
+    /// Records the result of a replay, complete or not.
+    pub(super) fn note(&self, replayed: &Result<Replayed, JournalError>) {
+        let done = match replayed {
+            Ok(done) => done,
+            Err(JournalError::NoRoom(done)) => done,
+            Err(_) => return,
+        };
+        self.has_lost_frames
+            .fetch_or(done.frames_lost > 0, Ordering::AcqRel);
+        if replayed.is_ok() {
+            lock(&self.waiting).clear();
+            self.is_pending.store(false, Ordering::Release);
+        }
     }
 
     /// Whether frames of the last run's journals were durable and could not be read. Any log of the directory may then lack
@@ -78,34 +95,33 @@ impl PendingReplay {
             waiting.remove(key);
         }
     }
+}
 
+impl LogDirectory {
     /// Replays as many waiting partitions as fit. Blocking.
-    pub(super) fn resume(&self, dir: &LogDir) -> Result<Replayed, JournalError> {
-        let _running = lock(&self.running);
-        let replayed = resume(dir.path(), Waiting(dir));
-        match &replayed {
-            Ok(_) => self.end(),
-            Err(JournalError::NoRoom(part)) => {
-                lock(&self.waiting).retain(|key, _| part.waiting.contains(key))
-            }
-            Err(_) => {}
+    pub fn resume_replay(&self) -> Result<Replayed, JournalError> {
+        let pending = self.pending_replay();
+        let _running = lock(&pending.running);
+        let replayed = resume(self.path(), Waiting(self));
+        if let Err(JournalError::NoRoom(part)) = &replayed {
+            lock(&pending.waiting).retain(|key, _| part.waiting.contains(key));
         }
+        pending.note(&replayed);
         replayed
     }
 }
 
 /// The partitions of a directory that wait for the replay.
-struct Waiting<'d>(&'d LogDir);
+struct Waiting<'d>(&'d LogDirectory);
 
 impl Owners for Waiting<'_> {
     fn owner(&self, key: TopicIdPartition) -> Option<Owner> {
-        lock(&self.0.replay().waiting).get(&key).cloned()
+        lock(&self.0.pending_replay().waiting).get(&key).cloned()
     }
 
     fn store_recovery_point(&self, key: TopicIdPartition, offset: Offset) -> io::Result<()> {
-        lock(&self.0.replay().raised).insert(key, offset);
-        self.owner(key).map_or(Ok(()), |owner| {
-            store_recovery_point(self.0, &owner.topic, key, offset)
-        })
+        lock(&self.0.pending_replay().raised).insert(key, offset);
+        let store = |owner: Owner| self.0.store_recovery_point(&owner.topic, key, offset);
+        self.owner(key).map_or(Ok(()), store)
     }
 }

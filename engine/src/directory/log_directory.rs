@@ -1,0 +1,223 @@
+//! The engine's front door: one log directory, from its lock to its clean shutdown.
+
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::task::{Poll, Waker};
+
+use reactor::disk;
+use reactor::sync::lock;
+use types::{Offset, TopicIdPartition, TopicPartition};
+
+use super::data_directory::{DataDirectory, DirectoryError};
+use super::pending_replay::PendingReplay;
+use super::reserve::reserved_bytes;
+use crate::journal::{self, JOURNAL_DIR, JournalConfig, JournalError, Owner, Owners, Replayed, Ring};
+use crate::log::OpenState;
+
+/// A log directory that this process has locked. All threads share it, and each shard opens its logs through a
+/// [`ShardLogs`](super::ShardLogs). The methods that are not `async` block on the disk.
+///
+/// [`LogDirectory::open`] takes the steps of a start. A broker takes them one by one, because it reads the cluster's metadata in between:
+/// [`lock`](LogDirectory::lock), [`begin`](DataDirectory::begin), [`replay`](LogDirectory::replay).
+pub struct LogDirectory {
+    path: PathBuf,
+    files: Mutex<DataDirectory>,
+    replay: PendingReplay,
+    /// The recovery points of the logs that [`LogDirectory::open`] has replayed.
+    replayed: HashMap<TopicPartition, Offset>,
+    journal: Mutex<JournalSlot>,
+}
+
+enum JournalSlot {
+    /// No shard has needed the journal yet, or the last attempt to open it failed.
+    Empty,
+    /// The wakers of the shards that wait for the one that opens it.
+    Opening(Vec<Waker>),
+    Open(Arc<Ring>),
+}
+
+impl LogDirectory {
+    /// Creates the directory if necessary, locks it, and replays its journal into the partitions that it has.
+    pub fn open(path: &Path) -> Result<Arc<LogDirectory>, DirectoryError> {
+        let mut directory = LogDirectory::lock(path)?;
+        let found = {
+            let files = directory.files();
+            files.begin()?;
+            files.owners()?
+        };
+        let replayed = directory.replay(Found(&directory, &found))?;
+        for (key, owner) in found {
+            let name = TopicPartition::new(owner.topic, key.partition);
+            directory
+                .replayed
+                .extend(replayed.recovery_point(key).map(|offset| (name, offset)));
+        }
+        Ok(Arc::new(directory))
+    }
+
+    /// Creates the directory if necessary, and locks it. Changes none of its files.
+    pub fn lock(path: &Path) -> Result<LogDirectory, DirectoryError> {
+        Ok(LogDirectory {
+            path: path.to_owned(),
+            files: Mutex::new(DataDirectory::open(path)?),
+            replay: PendingReplay::new(),
+            replayed: HashMap::new(),
+            journal: Mutex::new(JournalSlot::Empty),
+        })
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// The directory's identity and checkpoint files. Helper threads hold this lock while they write, so a shard must not take it.
+    pub fn files(&self) -> MutexGuard<'_, DataDirectory> {
+        lock(&self.files)
+    }
+
+    /// The state in which [`LogDirectory::open`] has found a partition. It holds for the first opening of its log.
+    pub fn found_state(&self, partition: &TopicPartition) -> OpenState {
+        let state = self.files().open_state(partition);
+        match self.replayed.get(partition) {
+            Some(offset) => OpenState {
+                clean: false,
+                recovery_point: Some(*offset),
+                ..state
+            },
+            None => state,
+        }
+    }
+
+    /// Copies the records that only the journal has into the segments. Call it before any log is opened. After
+    /// [`JournalError::NoRoom`], the other logs may be opened, and [`LogDirectory::resume_replay`] continues.
+    pub fn replay(&self, owners: impl Owners + Copy) -> Result<Replayed, JournalError> {
+        let replayed = journal::replay(&self.path, owners);
+        if let Err(JournalError::NoRoom(part)) = &replayed {
+            let with_owner = |key: &TopicIdPartition| Some((*key, owners.owner(*key)?));
+            self.replay
+                .begin(part.waiting.iter().filter_map(with_owner).collect());
+        }
+        self.replay.note(&replayed);
+        replayed
+    }
+
+    /// The part of the replay for which the disk had no space.
+    pub fn pending_replay(&self) -> &PendingReplay {
+        &self.replay
+    }
+
+    /// Stores the recovery point of a log that lacks durable records, for [`Owners::store_recovery_point`].
+    pub fn store_recovery_point(
+        &self,
+        topic: &str,
+        key: TopicIdPartition,
+        offset: Offset,
+    ) -> std::io::Result<()> {
+        self.files().store_recovery_point(topic, key, offset)
+    }
+
+    /// Removes the journal after a stop that has closed all logs. Otherwise Kafka would take its directory for a damaged partition and
+    /// not start, so nobody could return to Kafka. Creating a new journal costs the next start some ten milliseconds.
+    pub fn remove_journal(&self) {
+        let journals = self.path.join(JOURNAL_DIR);
+        let removed = match journal::has_records_aside(&self.path) {
+            Ok(true) => return,
+            Ok(false) => journal::remove_external(&self.path)
+                .map_err(JournalError::into_told_io)
+                .and_then(|()| disk::remove_dir_all(&journals)),
+            Err(error) => Err(error),
+        };
+        if let Err(error) = removed
+            && error.kind() != std::io::ErrorKind::NotFound
+        {
+            tracing::warn!(path = %journals.display(), %error, "cannot delete journals that are no longer needed");
+        }
+    }
+
+    /// The journal. The first shard that needs it opens it, and the others wait for that.
+    pub(super) async fn ring(&self, config: &JournalConfig) -> Result<Arc<Ring>, JournalError> {
+        let open = std::future::poll_fn(|cx| match &mut *lock(&self.journal) {
+            JournalSlot::Open(ring) => Poll::Ready(Some(ring.clone())),
+            JournalSlot::Opening(waiters) => {
+                waiters.push(cx.waker().clone());
+                Poll::Pending
+            }
+            empty => {
+                *empty = JournalSlot::Opening(Vec::new());
+                Poll::Ready(None)
+            }
+        });
+        if let Some(ring) = open.await {
+            return Ok(ring);
+        }
+        let mut opening = Opening(self, None);
+        let (path, config) = (self.path.clone(), config.clone());
+        let config = reactor::background(move || fitted(config, &path)).await;
+        Ok(opening.1.insert(Ring::open(&self.path, config).await?).clone())
+    }
+}
+
+impl std::fmt::Debug for LogDirectory {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "LogDirectory({})", self.path.display())
+    }
+}
+
+/// Publishes the result of an attempt to open the journal when it is dropped.
+struct Opening<'d>(&'d LogDirectory, Option<Arc<Ring>>);
+
+impl Drop for Opening<'_> {
+    fn drop(&mut self) {
+        let result = self.1.take().map_or(JournalSlot::Empty, JournalSlot::Open);
+        let before = std::mem::replace(&mut *lock(&self.0.journal), result);
+        if let JournalSlot::Opening(waiters) = before {
+            waiters.into_iter().for_each(Waker::wake);
+        }
+    }
+}
+
+/// The configuration for the size of the disks. A replay must find room for the whole journal, so the smaller disk counts. Blocking.
+fn fitted(mut config: JournalConfig, log_dir: &Path) -> JournalConfig {
+    let dirs = config.external_dir.as_deref().into_iter().chain([log_dir]);
+    let sizes = dirs.filter_map(|dir| Some(disk::space(dir).ok()?.total));
+    let disk_bytes = sizes.filter(|bytes| *bytes > 0).min().unwrap_or(u64::MAX);
+    config.reserved_bytes = reserved_bytes(disk_bytes, config.shard_count);
+    config.fit_to_disk(disk_bytes);
+    config
+}
+
+/// The partitions that have a folder in the directory.
+#[derive(Clone, Copy)]
+struct Found<'d>(&'d LogDirectory, &'d HashMap<TopicIdPartition, Owner>);
+
+impl Owners for Found<'_> {
+    fn owner(&self, key: TopicIdPartition) -> Option<Owner> {
+        self.1.get(&key).cloned()
+    }
+
+    fn store_recovery_point(&self, key: TopicIdPartition, offset: Offset) -> std::io::Result<()> {
+        let store = |owner: &Owner| self.0.store_recovery_point(&owner.topic, key, offset);
+        self.1.get(&key).map_or(Ok(()), store)
+    }
+}
+
+impl DataDirectory {
+    fn owners(&self) -> Result<HashMap<TopicIdPartition, Owner>, DirectoryError> {
+        let mut owners = HashMap::new();
+        for partition in self.partitions()? {
+            let Some(topic_id) = self.topic_id(&partition)? else {
+                continue;
+            };
+            let owner = Owner {
+                state: self.open_state(&partition),
+                // The topic's configuration is unknown, so a gap between offsets must not count as damage.
+                is_compacted: true,
+                is_away: false,
+                topic: partition.topic,
+            };
+            owners.insert(TopicIdPartition::new(topic_id, partition.partition), owner);
+        }
+        Ok(owners)
+    }
+}

@@ -1,0 +1,57 @@
+//! When a checkpoint is due, and how far it must have come.
+//!
+//! If the next checkpoint were due before this one ends, the ring would fill up, and producers would wait for its whole rest.
+
+use std::time::Duration;
+
+use super::rounds::Round;
+use crate::journal::config::JournalConfig;
+use crate::journal::frames::Frames;
+use crate::journal::ring::Ring;
+
+/// Logs whose files are handed to the disk at once before a `syncfs`, unless more are due.
+pub(super) const LOGS_PER_PORTION: u64 = 16;
+/// Bounds the time for which a portion occupies a shard.
+const LOGS_PER_PORTION_MAX: usize = 128;
+/// Many shards on a fast disk write `checkpoint_bytes` in less time. Each log would be synced more often the more shards there are.
+const INTERVAL_MIN: Duration = Duration::from_millis(500);
+
+impl Frames {
+    /// Whether the journal has written enough bytes for a checkpoint.
+    pub(in crate::journal) fn is_checkpoint_due(&self, config: &JournalConfig) -> bool {
+        let is_late = || reactor::now().saturating_since(self.checkpoint_began) >= INTERVAL_MIN;
+        self.bytes_since_checkpoint >= config.checkpoint_bytes
+            && (self.bytes_since_checkpoint >= config.checkpoint_bytes_max() || is_late())
+    }
+}
+
+pub(super) struct Pace<'r> {
+    pub(super) ring: &'r Ring,
+    pub(super) round: Round,
+    pub(super) log_count: usize,
+    /// The shards that sync about as many logs at the same time.
+    pub(super) shard_count: usize,
+}
+
+impl Pace<'_> {
+    /// The number of logs by which the caller is late, if `left_count` are still to sync. Slows the writer down if they are many.
+    pub(super) fn due_count(&self, left_count: usize) -> usize {
+        let took = reactor::now().saturating_since(self.round.began);
+        let late_by = |due_part: f64| {
+            ((due_part * self.log_count as f64) as usize).saturating_sub(self.log_count - left_count)
+        };
+        let mut frames = self.ring.frames();
+        let by_bytes = match frames.files.is_waiting() {
+            true => usize::MAX,
+            false => late_by(frames.bytes_since_checkpoint as f64 / self.round.bytes as f64),
+        };
+        frames.is_checkpoint_late = by_bytes.saturating_mul(self.shard_count) > LOGS_PER_PORTION as usize;
+        let by_time = late_by(took.div_duration_f64(self.ring.config.checkpoint_every / 2));
+        by_bytes.max(by_time).min(LOGS_PER_PORTION_MAX)
+    }
+
+    /// Whether small portions would spare no producer a wait.
+    pub(super) fn is_hurried(&self) -> bool {
+        self.ring.rounds.is_awaited() || self.ring.file_system.device().is_quiet()
+    }
+}

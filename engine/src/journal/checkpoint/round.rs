@@ -1,0 +1,159 @@
+//! The ring's task: begins checkpoints, syncs the logs that the shards hand in, and frees the journal's files.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use super::pace::{LOGS_PER_PORTION, Pace};
+use super::rounds::{HandedIn, Round, Step};
+use crate::journal::ring::Ring;
+use crate::log::flush::{self, Flush, FlushError};
+use crate::planted::{self, Bug};
+use crate::thresholds;
+
+const LOGS_PER_PORTION_SIMULATED: u64 = 2;
+/// The pause after a checkpoint that has left the ring full, for example because a log was running its own sync.
+const AGAIN_WHILE_FULL: Duration = Duration::from_millis(200);
+
+/// Runs until the journal is closed or fails.
+pub(in crate::journal) async fn run(ring: Arc<Ring>) {
+    let mut noted_count = 0;
+    loop {
+        if !ring.frames().is_checkpoint_due(&ring.config) && !ring.has_ended() {
+            let pause = match ring.frames().is_full {
+                true => AGAIN_WHILE_FULL.min(ring.config.checkpoint_every),
+                false => ring.config.checkpoint_every,
+            };
+            let _asked = reactor::timeout(pause, ring.rounds.requested.wait()).await;
+        }
+        // This checkpoint serves all requests so far.
+        ring.rounds.requested.clear();
+        if ring.has_ended() {
+            return ring.rounds.end(true);
+        }
+        once(&ring).await;
+        let write_count = ring.frames().write_count;
+        if std::mem::replace(&mut noted_count, write_count) != write_count {
+            note_progress(&ring).await;
+        }
+        ring.rounds.end(false);
+    }
+}
+
+async fn once(ring: &Ring) {
+    let (began, config) = (reactor::now(), &ring.config);
+    let bytes = {
+        let mut frames = ring.frames();
+        (frames.checkpoint_began, frames.receipted_bytes) = (began, 0);
+        std::mem::take(&mut frames.bytes_since_checkpoint)
+    };
+    let bytes = bytes.clamp(config.checkpoint_bytes, config.checkpoint_bytes_max());
+    let round = ring.rounds.begin(began, bytes);
+    loop {
+        match ring.rounds.next_step(reactor::now()) {
+            Step::Sync(parts) => sync_parts(ring, round, parts).await,
+            Step::Wait(Duration::MAX) => ring.rounds.progressed.wait().await,
+            Step::Wait(left) => drop(reactor::timeout(left, ring.rounds.progressed.wait()).await),
+            Step::Release { oldest, has_logs } => return release(ring, oldest, has_logs),
+        }
+    }
+}
+
+async fn sync_parts(ring: &Ring, round: Round, mut parts: Vec<HandedIn>) {
+    let counts: Vec<usize> = parts.iter().map(|part| part.flushes.len()).collect();
+    let mut flushes: Vec<Flush> = parts.iter_mut().flat_map(|part| part.flushes.drain(..)).collect();
+    let pace = Pace {
+        ring,
+        round,
+        log_count: flushes.len(),
+        shard_count: 1,
+    };
+    let result = sync_together(&pace, &mut flushes).await.map_err(Arc::new);
+    if let Err(error) = &result {
+        // The file does not matter: the whole directory has failed.
+        ring.fail(error.operation, error.to_io());
+    }
+    for (part, count) in parts.into_iter().zip(counts) {
+        let own = flushes.drain(..count).collect();
+        let _shard_may_have_ended = part.answer.send((own, result.clone()));
+    }
+}
+
+/// Syncs the last logs of a checkpoint. An error means that the disk failed, and affects all of them. `flushes` keeps its order.
+async fn sync_together(pace: &Pace<'_>, flushes: &mut Vec<Flush>) -> Result<(), FlushError> {
+    if planted::is(Bug::CheckpointWithoutSync) {
+        return Ok(());
+    }
+    let file_system = pace.ring.file_system.clone();
+    let are_many = flush::are_many(flushes, &file_system);
+    let step = if are_many {
+        flush::write_back
+    } else {
+        flush::sync_each
+    };
+    let portion_len = thresholds::pick(LOGS_PER_PORTION, LOGS_PER_PORTION_SIMULATED) as usize;
+    let mut waiting = std::mem::take(flushes).into_iter();
+    let mut result = Ok(());
+    while result.is_ok() && waiting.len() > 0 {
+        let due_count = pace.due_count(waiting.len());
+        let mut portion: Vec<Flush> = waiting.by_ref().take(portion_len.max(due_count)).collect();
+        result = on_helper(due_count > portion_len, &mut portion, step).await;
+        flushes.append(&mut portion);
+    }
+    flushes.extend(waiting);
+    if result.is_err() || !are_many {
+        return result;
+    }
+    let sync = move |flushes: &mut [Flush]| flush::sync_file_system(flushes, &file_system);
+    on_helper(pace.due_count(0) > 0, flushes, sync).await
+}
+
+/// Only a step that is urgent competes with the shards for their cores.
+pub(super) async fn on_helper<T: Send + 'static>(
+    is_urgent: bool,
+    flushes: &mut Vec<Flush>,
+    step: impl FnOnce(&mut [Flush]) -> Result<T, FlushError> + Send + 'static,
+) -> Result<T, FlushError> {
+    let mut lent = std::mem::take(flushes);
+    let job = move || {
+        let result = step(&mut lent);
+        (lent, result)
+    };
+    let (returned, result) = if is_urgent {
+        reactor::background(job).await
+    } else {
+        reactor::background_low_priority(job).await
+    };
+    *flushes = returned;
+    result
+}
+
+/// Raises `replay_from` to the oldest entry that a segment may lack.
+fn release(ring: &Ring, oldest: u64, has_logs: bool) {
+    if ring.fault().is_some() {
+        return;
+    }
+    if has_logs {
+        ring.config.checkpoints_done.fetch_add(1, Ordering::Relaxed);
+    }
+    let mut frames = ring.frames();
+    // A rewind may have passed the `oldest` of a shard without entries.
+    let replay_from = oldest.clamp(frames.replay_from, frames.sequence_to_come());
+    frames.replay_from = replay_from;
+    let has_room = frames.files.release(replay_from) || frames.is_stuck();
+    frames.is_full &= !has_room;
+    ring.publish(frames);
+}
+
+/// Lets the next start recognise an earlier copy of a journal that has its own disk.
+async fn note_progress(ring: &Arc<Ring>) {
+    if ring.external.is_none() || ring.has_ended() {
+        return;
+    }
+    let own = ring.clone();
+    let noted = reactor::background(move || own.external.iter().try_for_each(|external| external.advance()));
+    match noted.await {
+        Err(error) if error.is_of_disk() => ring.fail("note the journal's progress", error.to_io()),
+        Ok(()) | Err(_) => {} // the earlier note still holds
+    }
+}
