@@ -126,6 +126,8 @@ struct Memo {
 
 /// Readers remembered per log. Each read of a further consumer costs an index search.
 const MEMOS_MAX: usize = 8;
+/// From further away, an index search costs fewer reads than a walk over the headers.
+const NEAR_END_BYTES: u64 = 64 << 10;
 
 /// The ends of the last reads, and the last bound.
 #[derive(Debug, Default)]
@@ -297,18 +299,23 @@ impl State {
         read_from: ReadFrom,
     ) -> Result<ReadSlice, ScanError> {
         let from = span.from;
-        let (limit, limit_offset) = self.limit(start.base_offset, span.below, read_from)?;
-        let available = limit.saturating_sub(start.position);
-        if available == 0 {
-            self.memos.put(from, start);
-            return Ok(ReadSlice::empty(from));
-        }
-        let (end, next_offset) = if available <= u64::from(span.max_bytes) {
-            (limit, limit_offset)
-        } else {
-            match self.cut(start, limit, span, read_from)? {
-                Some(cut) => cut,
-                None => return Ok(ReadSlice::empty(from)),
+        let (end, next_offset, limit_offset) = match self.cut_far_behind(start, span, read_from)? {
+            Some((end, next_offset)) => (end, next_offset, span.below),
+            None => {
+                let (limit, limit_offset) = self.limit(start.base_offset, span.below, read_from)?;
+                let available = limit.saturating_sub(start.position);
+                if available == 0 {
+                    self.memos.put(from, start);
+                    return Ok(ReadSlice::empty(from));
+                }
+                let cut = match available <= u64::from(span.max_bytes) {
+                    true => Some((limit, limit_offset)),
+                    false => self.cut(start, limit, span, read_from)?,
+                };
+                let Some((end, next_offset)) = cut else {
+                    return Ok(ReadSlice::empty(from));
+                };
+                (end, next_offset, limit_offset)
             }
         };
         self.memos.put(
@@ -340,6 +347,23 @@ impl State {
             bytes,
             next_offset,
         })
+    }
+
+    /// The end of an answer far from the end of the active segment. Such a reader need not find the high watermark: that moves with every
+    /// commit, and after a direct write only the disk has its header.
+    fn cut_far_behind(
+        &mut self,
+        start: BatchLocation,
+        span: &Span,
+        read_from: ReadFrom,
+    ) -> Result<Option<(u64, Offset)>, ScanError> {
+        let size_bytes = self.active.tail.written();
+        let far_from = start.position + u64::from(span.max_bytes) + NEAR_END_BYTES;
+        if start.base_offset != self.active.segment.base_offset || size_bytes <= far_from {
+            return Ok(None);
+        }
+        let cut = self.cut(start, size_bytes, span, read_from)?;
+        Ok(cut.filter(|(_, next_offset)| *next_offset <= span.below))
     }
 
     /// Bytes of a segment that are in its file.
@@ -460,8 +484,8 @@ impl State {
         {
             return Ok((bound.location.position, bound.next_offset));
         }
-        // The bound advances with every commit, so the new one is only a few headers further.
-        let from = match known {
+        // The bound advances with every commit, so the new one is only a few headers further, unless the readers have paused.
+        let from = match known.filter(|bound| size_bytes - bound.location.position <= NEAR_END_BYTES) {
             Some(bound) => bound.location.position,
             None => self
                 .locate_in(base_offset, below, read_from)?

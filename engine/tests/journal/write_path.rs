@@ -454,3 +454,36 @@ fn a_journal_that_was_not_replayed_is_not_opened() {
         assert_eq!((clean.frames, clean.ends.len()), (0, 0));
     });
 }
+
+/// Breaks in production: a consumer returns to its backlog, and its shard reads each header of it from the disk. All producers wait.
+#[test]
+fn a_returning_consumer_does_not_walk_its_backlog() {
+    let read_calls = || {
+        let counts = std::fs::read_to_string("/proc/thread-self/io").unwrap();
+        let count = counts.lines().find_map(|line| line.strip_prefix("syscr: "));
+        count.unwrap().parse::<u64>().unwrap()
+    };
+    run(async {
+        let dir = Directory::new();
+        let opened = Log::open(&dir.dir("t"), Rc::default(), Default::default(), None).await;
+        let (log, _) = opened.unwrap();
+        let read = |from, below| {
+            log.read(Offset(from), 20_000, Offset(below), true)
+                .unwrap()
+                .next_offset
+        };
+        for count in 1..=400 {
+            append(&log, batch(1, 5_000, None));
+            if count == 2 {
+                assert_eq!(read(0, 1), Offset(1));
+            }
+        }
+        let before = read_calls();
+        assert_eq!(
+            [read(1, 399), read(397, 399), read(4, 6)],
+            [4, 399, 6].map(Offset)
+        );
+        let calls = read_calls() - before;
+        assert!(calls < 40, "{calls} reads");
+    });
+}
