@@ -56,8 +56,6 @@ types::planted_bugs! {
         CheckpointWithoutSync,
         /// A checkpoint frees the frames that one shard no longer needs.
         ReplayFromOfOneShard,
-        /// The first shard that closes invalidates the journal of all.
-        ClosedByFirstShard,
         /// A journal on another disk takes frames before its log directory has the link to it.
         JournalLinkedLate,
         /// The link to a journal on another disk counts a checkpoint before the journal does.
@@ -92,6 +90,8 @@ types::planted_bugs! {
         JournalAcknowledgedOutOfOrder,
         /// The files of a journal are voided by their names, not the oldest first.
         JournalVoidedByName,
+        /// The first shard that closes invalidates the journal of all.
+        ClosedByFirstShard,
         /// A checkpoint ignores a shard that has joined the journal after it began.
         JoinedShardIgnored,
         /// The logs of all shards wait for the write slots that a blocked shard holds.

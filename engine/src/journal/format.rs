@@ -421,7 +421,7 @@ pub enum EntryKind {
     /// Voids the partition's earlier entries, because the log was truncated. Synced segments have all
     /// remaining records, up to the offset.
     Reset,
-    /// Vouches for a direct write to a reused segment, up to the offset. See [`crate::log::reuse`].
+    /// Vouches for a direct write to a reused segment, up to the offset. See `log::reuse`.
     Receipt,
 }
 

@@ -16,6 +16,10 @@ fn each_planted_bug_fails_its_schedule() {
                 interrupted::a_batch_is_not_acknowledged_before_the_journal_has_the_earlier_ones,
                 "acknowledged records are lost",
             ),
+            Bug::ClosedByFirstShard => (
+                shards::the_journal_serves_its_last_shard_and_closes_with_it,
+                "a commit waits for another shard",
+            ),
             Bug::JoinedShardIgnored => (
                 shards::a_shard_that_joins_during_a_checkpoint_keeps_its_frames,
                 "acknowledged records are lost",

@@ -134,6 +134,29 @@ pub fn a_blocked_shard_stops_no_commit_of_another() {
     assert!(has_ended, "a commit waits for another shard");
 }
 
+/// Breaks in production: during a stop, a coordinator of one shard still writes when another shard has closed.
+#[test]
+pub fn the_journal_serves_its_last_shard_and_closes_with_it() {
+    let outcome = sim::run(&SimDisk::new(), SimConfig::new(1), async {
+        let directory = LogDirectory::open(Path::new(LOG_DIR)).unwrap();
+        let (first, last) = (
+            shard(&directory, 2, lazy_journal()),
+            shard(&directory, 2, lazy_journal()),
+        );
+        let (early, late) = (open(&first, "early").await, open(&last, "late").await);
+        produce(&early, batch(1, 100, None)).await;
+        early.close().await.unwrap();
+        first.close().await.unwrap();
+        // The time is simulated.
+        let produced = reactor::timeout(Duration::from_secs(60), produce(&late, batch(1, 100, None))).await;
+        assert!(produced.is_ok(), "a commit waits for another shard");
+        late.close().await.unwrap();
+        last.close().await.unwrap();
+        replay(Path::new(LOG_DIR), |_| None).unwrap().frames
+    });
+    assert_eq!(outcome.unwrap(), Outcome::Done(0));
+}
+
 /// Breaks in production: a shard gets its first partition during a checkpoint, which then frees that shard's frames.
 #[test]
 pub fn a_shard_that_joins_during_a_checkpoint_keeps_its_frames() {

@@ -27,7 +27,8 @@ pub struct ShardDirectory {
 
 impl ShardDirectory {
     pub fn new(node: &Node, index: DirIndex, shard_count: usize, cache: RecordCache) -> ShardDirectory {
-        let (dir, limits) = (node.log_dirs.get(index), &node.config.journal);
+        let dir = node.log_dirs.get(index);
+        let limits = &node.config.journal;
         let config = JournalConfig {
             shard_count,
             external_dir: limits.dir.clone(),

@@ -14,7 +14,7 @@
 //! If the second read succeeds, the fault was in memory and not on the disk.
 //!
 //! Some fields lie outside a batch's CRC. Length and base offset are checked against the neighbours. For the leader
-//! epoch, and for offsets that are missing at the end of a segment, see [`super::integrity`].
+//! epoch, and for offsets that are missing at the end of a segment, see `log::integrity`.
 //!
 //! Quarantined ranges are never served. A read of their offsets returns [`super::ReadError::Damaged`], which names the
 //! offset where the log continues. All other records stay readable (see `read`). A file beside the segment stores the
