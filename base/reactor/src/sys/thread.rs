@@ -77,27 +77,26 @@ pub(crate) fn set_nice(nice: i32) -> io::Result<()> {
 
 /// Like [`set_nice`], and asks for time slices of this length. Kernels before 6.12 ignore the length.
 pub(crate) fn set_nice_and_slice(nice: i32, slice: Duration) -> io::Result<()> {
-    set_scheduling(libc::SCHED_BATCH, nice, slice)
+    set_scheduling(Some(libc::SCHED_BATCH), nice, slice)
 }
 
 /// Asks for the shortest time slice, and keeps the priority. A thread that wakes takes the core at once from one with a longer slice.
 pub(crate) fn set_shortest_slice() -> io::Result<()> {
-    // SAFETY: no pointers. 0 names the calling thread, so neither call can fail.
-    let (policy, nice) = unsafe {
-        (
-            libc::sched_getscheduler(0),
-            libc::getpriority(libc::PRIO_PROCESS, 0),
-        )
-    };
-    set_scheduling(policy, nice, Duration::from_micros(100))
+    // SAFETY: no pointers. 0 names the calling thread, so the call cannot fail.
+    let nice = unsafe { libc::getpriority(libc::PRIO_PROCESS, 0) };
+    set_scheduling(None, nice, Duration::from_micros(100))
 }
 
-fn set_scheduling(policy: i32, nice: i32, slice: Duration) -> io::Result<()> {
+/// Without a policy, the thread keeps its own. The released seccomp profiles have no call that reads it.
+fn set_scheduling(policy: Option<i32>, nice: i32, slice: Duration) -> io::Result<()> {
     // SAFETY: sched_attr is plain numbers, for which zero is valid. The kernel reads `size` bytes, and 0 names the calling thread.
     unsafe {
         let mut attributes: libc::sched_attr = std::mem::zeroed();
         attributes.size = size_of::<libc::sched_attr>() as u32;
-        attributes.sched_policy = policy as u32;
+        match policy {
+            Some(policy) => attributes.sched_policy = policy as u32,
+            None => attributes.sched_flags = libc::SCHED_FLAG_KEEP_POLICY as u64,
+        }
         attributes.sched_nice = nice;
         attributes.sched_runtime = slice.as_nanos() as u64;
         if libc::syscall(libc::SYS_sched_setattr, 0, &raw const attributes, 0) != 0 {
