@@ -14,7 +14,7 @@ use std::time::Duration;
 use crate::clock::{Instant, now};
 use crate::core;
 use crate::device_queue::{DeviceQueue, TURN_MAX};
-use crate::sync::lock;
+use crate::sync::{ExpiringFlag, OwnCacheLine, lock};
 use crate::timers::sleep;
 
 /// Each write makes other work take turns for this much longer. So a few writes a second leave most of the disk to consumers.
@@ -36,14 +36,9 @@ struct Shared {
     written: AtomicU64,
     busy_until: AtomicU64,
     queue: Mutex<DeviceQueue>,
-    /// 0: no read has waited lately.
-    reads_wait_until: OwnCacheLine,
+    /// Every append reads it, and every write changes the other fields.
+    reads_wait: OwnCacheLine<ExpiringFlag>,
 }
-
-/// Every append reads it, so it has a cache line without the fields that every write changes.
-#[derive(Debug, Default)]
-#[repr(align(128))]
-struct OwnCacheLine(AtomicU64);
 
 /// The right to give the disk some bytes of background work. Drop it when the disk has done them.
 #[derive(Debug)]
@@ -80,15 +75,7 @@ impl Device {
 
     /// Whether reads have lately waited for their turns because the disk is saturated.
     pub fn has_waiting_reads(self) -> bool {
-        let Some(until) = self.0.map(|shared| &shared.reads_wait_until.0) else {
-            return false;
-        };
-        let nanos = until.load(Relaxed);
-        let has_ended = nanos > 0 && now().as_nanos() >= nanos;
-        if has_ended {
-            until.store(0, Relaxed); // spares later callers the clock
-        }
-        nanos > 0 && !has_ended
+        self.0.is_some_and(|shared| shared.reads_wait.0.is_set())
     }
 
     /// Like [`Device::turn`], for a read that a client waits for.
@@ -96,8 +83,7 @@ impl Device {
         if let Some(shared) = self.0.filter(|_| !self.is_quiet())
             && lock(&shared.queue).is_saturated()
         {
-            let until = now() + REMEMBERED_MAX;
-            shared.reads_wait_until.0.store(until.as_nanos(), Relaxed);
+            shared.reads_wait.0.set_until(now() + REMEMBERED_MAX);
         }
         self.turn(bytes).await
     }

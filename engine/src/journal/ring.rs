@@ -11,7 +11,7 @@ use std::task::Waker;
 use std::time::Duration;
 
 use reactor::disk::{Device, FileSystem};
-use reactor::sync::lock;
+use reactor::sync::{OwnCacheLine, lock};
 
 use super::checkpoint::{self, Rounds};
 use super::config::JournalConfig;
@@ -53,11 +53,6 @@ pub struct Ring {
     /// An erasure is requested.
     pub(super) erase: Wakeup,
 }
-
-/// Keeps a field that changes often from slowing the readers of its neighbours.
-#[derive(Default)]
-#[repr(align(128))]
-pub(super) struct OwnCacheLine<T>(pub(super) T);
 
 impl Ring {
     /// Opens the journal of a log directory, or creates it. Run [`replay`](super::replay()) over the directory first.

@@ -4,12 +4,12 @@ use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
-use std::task::Poll;
+use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use reactor::disk::Device;
 use reactor::now;
-use reactor::sync::lock;
+use reactor::sync::{ExpiringFlag, lock};
 
 use super::route::Load;
 use super::write_slots::{STALLED_AFTER, WriteSlots};
@@ -26,8 +26,8 @@ pub(crate) struct DiskLoad {
     /// Bytes of batches that bypassed the journal, and whose write has not begun.
     segment_bytes: AtomicU64,
     active_logs: AtomicUsize,
-    /// Until this time, in nanoseconds, the disk counts as short of operations. 0: it does not.
-    slow_until: AtomicU64,
+    /// The disk counts as short of operations.
+    is_slow: ExpiringFlag,
     device: Device,
     is_journal_apart: bool,
     /// Logs that the next checkpoint must sync.
@@ -50,7 +50,7 @@ impl DiskLoad {
             journal_bytes: AtomicU64::new(0),
             segment_bytes: AtomicU64::new(0),
             active_logs: AtomicUsize::new(0),
-            slow_until: AtomicU64::new(0),
+            is_slow: ExpiringFlag::default(),
             device,
             is_journal_apart,
             dirty_logs: AtomicUsize::new(0),
@@ -64,7 +64,7 @@ impl DiskLoad {
             active_logs: self.active_logs.load(Relaxed),
             waiting_bytes: self.journal_bytes.load(Relaxed) + self.segment_bytes.load(Relaxed),
             reads_wait: self.device.has_waiting_reads(),
-            prefers_journal: self.is_journal_apart || self.is_slow(),
+            prefers_journal: self.is_journal_apart || self.is_slow.is_set(),
         }
     }
 
@@ -95,15 +95,6 @@ impl DiskLoad {
         self.dirty_logs.load(Relaxed)
     }
 
-    fn is_slow(&self) -> bool {
-        let until = self.slow_until.load(Relaxed);
-        let has_ended = until > 0 && now().as_nanos() >= until;
-        if has_ended {
-            self.slow_until.store(0, Relaxed); // spares later appends the clock
-        }
-        until > 0 && !has_ended
-    }
-
     /// See [`WriteSlots::time_of_running_write`].
     pub(super) fn time_of_running_write(&self) -> Option<Duration> {
         lock(&self.slots).time_of_running_write()
@@ -121,7 +112,7 @@ impl DiskLoad {
             None,
         );
         poll_fn(|cx| {
-            while !self.admit(|slots| slots.has_slot(ticket, cx.waker())) {
+            while !self.has_slot(ticket, cx.waker()) {
                 // No slot may ever become free, so a waiter must look for a stall itself.
                 let timer = (self.shard_count > 1).then(|| timer.insert(reactor::sleep(STALLED_AFTER)));
                 if timer.is_none_or(|timer| Pin::new(timer).poll(cx).is_pending()) {
@@ -134,22 +125,25 @@ impl DiskLoad {
         slot
     }
 
-    /// Gives away the free slots, and then calls `ask`.
-    fn admit<T>(&self, ask: impl FnOnce(&mut WriteSlots) -> T) -> T {
+    /// Gives away the free slots first.
+    fn has_slot(&self, ticket: u64, waker: &Waker) -> bool {
         let mut slots = lock(&self.slots);
         let admitted = slots.admit(WRITES_MAX, now());
-        let answer = ask(&mut slots);
+        let has_slot = slots.has_slot(ticket, waker);
         drop(slots);
-        admitted.into_iter().for_each(std::task::Waker::wake);
-        answer
+        admitted.into_iter().for_each(Waker::wake);
+        has_slot
     }
 }
 
 impl Drop for WriteSlot<'_> {
     fn drop(&mut self) {
-        if let Some(until) = lock(&self.load.slots).remove(self.ticket, self.timed_bytes, now()) {
-            self.load.slow_until.store(until.as_nanos(), Relaxed);
+        let (mut slots, now) = (lock(&self.load.slots), now());
+        if let Some(until) = slots.remove(self.ticket, self.timed_bytes, now) {
+            self.load.is_slow.set_until(until);
         }
-        self.load.admit(|_| ());
+        let admitted = slots.admit(WRITES_MAX, now);
+        drop(slots);
+        admitted.into_iter().for_each(Waker::wake);
     }
 }
