@@ -11,7 +11,7 @@ from suite import command, wait_until
 from wire import Wire, batch, int16, int32, record, string, uvarint
 
 OFFSET_FOR_LEADER_EPOCH, ALTER_PARTITION_REASSIGNMENTS = 23, 45
-OFFSET_OUT_OF_RANGE = 1
+OFFSET_OUT_OF_RANGE, NOT_LEADER_OR_FOLLOWER = 1, 6
 SETTINGS = STEADY | {"ringlog.log.idle.ms": "1000", "replica.fetch.backoff.ms": "100", "replica.fetch.wait.max.ms": "100",
                      "transaction.state.log.num.partitions": "1", "offsets.topic.num.partitions": "1"}
 TIERED = {"remote.storage.enable": "true", "internal.segment.bytes": "8192", "file.delete.delay.ms": "0"}
@@ -169,7 +169,9 @@ def new_replica(t, cluster, proxies):
     with t.case("as the leader it knows old producers, old epochs, and transactions that began in the bucket"):
         topic.move(3)
         with Wire(cluster[3].address) as wire:
-            assert wire.produce(topic.name, 0, old) == (0, 0)
+            # The metadata already names the new leader while it fetches the last records of the old one.
+            wait_until(lambda: wire.latest_offset(topic.name, 0)[0] != NOT_LEADER_OR_FOLLOWER, "the end of the leader transfer")
+            assert (answer := wire.produce(topic.name, 0, old)) == (0, 0), answer
         assert topic.end_of_epoch(3, 0) == (0, 41)
         topic.write(5)
         topic.check_records()
