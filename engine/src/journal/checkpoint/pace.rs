@@ -25,6 +25,12 @@ impl Frames {
     }
 }
 
+/// The bytes that the journal will write until the next checkpoint is due, if it goes on at the rate of the last interval.
+pub(super) fn bytes_until_next(config: &JournalConfig, written_bytes: u64, interval: Duration) -> u64 {
+    let bytes = written_bytes as f64 * INTERVAL_MIN.div_duration_f64(interval.max(INTERVAL_MIN));
+    (bytes as u64).clamp(config.checkpoint_bytes, config.checkpoint_bytes_max())
+}
+
 pub(super) struct Pace<'r> {
     pub(super) ring: &'r Ring,
     pub(super) round: Round,
@@ -53,5 +59,22 @@ impl Pace<'_> {
     /// Whether small portions would spare no producer a wait.
     pub(super) fn is_hurried(&self) -> bool {
         self.ring.rounds.is_awaited() || self.ring.file_system.device().is_quiet()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: on a slow disk, each late checkpoint lets the next one take longer, and the ring grows with the shards.
+    #[test]
+    fn only_a_fast_disk_gets_longer_checkpoints() {
+        let config = JournalConfig {
+            shard_count: 16,
+            files_max: 128,
+            ..JournalConfig::default()
+        };
+        let mib_after = |ms| bytes_until_next(&config, 200 << 20, Duration::from_millis(ms)) >> 20;
+        assert_eq!([0, 500, 1_000, 4_000].map(mib_after), [200, 200, 100, 64]);
     }
 }

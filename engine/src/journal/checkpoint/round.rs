@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::pace::{LOGS_PER_PORTION, Pace};
+use super::pace::{LOGS_PER_PORTION, Pace, bytes_until_next};
 use super::rounds::{HandedIn, Round, Step};
 use crate::journal::ring::Ring;
 use crate::log::flush::{self, Flush, FlushError};
@@ -44,10 +44,14 @@ async fn once(ring: &Ring) {
     let (began, config) = (reactor::now(), &ring.config);
     let bytes = {
         let mut frames = ring.frames();
-        (frames.checkpoint_began, frames.receipted_bytes) = (began, 0);
-        std::mem::take(&mut frames.bytes_since_checkpoint)
+        frames.receipted_bytes = 0;
+        let interval = began.saturating_since(std::mem::replace(&mut frames.checkpoint_began, began));
+        bytes_until_next(
+            config,
+            std::mem::take(&mut frames.bytes_since_checkpoint),
+            interval,
+        )
     };
-    let bytes = bytes.clamp(config.checkpoint_bytes, config.checkpoint_bytes_max());
     let round = ring.rounds.begin(began, bytes);
     loop {
         match ring.rounds.next_step(reactor::now()) {
