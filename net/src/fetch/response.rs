@@ -1,4 +1,4 @@
-//! FetchResponse. Records are sent from where they are, between slices of the encoded fields.
+//! FetchResponse. Records are sent from where they are, between slices of the encoded fields, unless they are few.
 //!
 //! ```text
 //! | length, header, topic, partition 0 ... records length | records (memory or file) | tags, partition 1 ... | records |
@@ -23,6 +23,9 @@ pub(super) const GROWTH_TAG: u32 = 10_201;
 pub(super) const PURGE_TAG: u32 = 10_202;
 /// The tag of the third number of that field, which 0.5.0 does not know.
 pub(super) const CLEANED_TAG: u32 = 10_203;
+
+/// A response copies up to this many bytes of records from memory. It is then one chunk, which a connection sends without a further task.
+const COPIED_BYTES_MAX: usize = 4096;
 
 #[derive(Debug, Clone)]
 pub struct FetchResponse {
@@ -115,12 +118,15 @@ impl FetchResponse {
     pub fn into_pieces(self, version: i16, correlation_id: i32) -> Vec<SendChunk> {
         let encoding = Encoding::of(version, FLEXIBLE_SINCE);
         let partition_count: usize = self.topics.iter().map(|topic| topic.partitions.len()).sum();
+        let copied_bytes = Some(self.record_bytes()).filter(|bytes| *bytes <= COPIED_BYTES_MAX);
         // about 60 bytes a partition and 40 a topic: one allocation in the common case
-        let mut head = BytesMut::with_capacity(64 + 64 * partition_count + 48 * self.topics.len());
+        let mut head = BytesMut::with_capacity(
+            64 + 64 * partition_count + 48 * self.topics.len() + copied_bytes.unwrap_or(0),
+        );
         head.put_i32(0);
         write_response_header(correlation_id, encoding, &mut head);
         let mut out = Writer::new(head, encoding);
-        let mut cuts = Vec::with_capacity(partition_count);
+        let mut cuts = Vec::new();
         out.i32(self.throttle_time_ms);
         if version >= 7 {
             out.i16(self.error.code());
@@ -137,7 +143,14 @@ impl FetchResponse {
             for partition in topic.partitions {
                 partition.write_head(version, &mut out);
                 let tagged_fields = partition.tagged_fields(encoding);
-                if !partition.records.is_empty() {
+                if copied_bytes.is_some() {
+                    for chunk in partition.records {
+                        match chunk {
+                            SendChunk::Bytes(bytes) => out.raw(&bytes),
+                            file => cuts.push((out.get_ref().len(), vec![file])),
+                        }
+                    }
+                } else if !partition.records.is_empty() {
                     cuts.push((out.get_ref().len(), partition.records));
                 }
                 out.tagged_fields(&tagged_fields);
@@ -241,7 +254,11 @@ mod tests {
 
     #[test]
     fn kafka_protocol_reads_every_version() {
-        let records = Bytes::from_static(b"hello records");
+        read_every_version(Bytes::from_static(b"hello records"));
+        read_every_version(b"hello records".repeat(400).into());
+    }
+
+    fn read_every_version(records: Bytes) {
         let response = FetchResponse {
             throttle_time_ms: 2,
             error: ErrorCode::None,
@@ -290,11 +307,14 @@ mod tests {
         };
         for version in 4..=18 {
             let pieces = response.clone().into_pieces(version, 21);
-            // records stay where they are: the second piece is the slice that was handed in
-            let Some(SendChunk::Bytes(second)) = pieces.get(1) else {
-                panic!("records expected")
-            };
-            assert_eq!(second.as_ptr(), records.as_ptr());
+            match &pieces[..] {
+                [_] => assert!(records.len() <= COPIED_BYTES_MAX),
+                // The records stay where they are.
+                [_, SendChunk::Bytes(second), ..] if records.len() > COPIED_BYTES_MAX => {
+                    assert_eq!(second.as_ptr(), records.as_ptr())
+                }
+                other => panic!("{} pieces", other.len()),
+            }
             let mut frame = joined(pieces);
             assert_eq!(frame.get_i32() as usize, frame.len(), "v{version}");
             assert_eq!(
@@ -309,7 +329,7 @@ mod tests {
             let [first, second] = &read.responses[0].partitions[..] else {
                 panic!("two partitions")
             };
-            assert_eq!(first.records.as_deref(), Some(&b"hello records"[..]));
+            assert_eq!(first.records.as_deref(), Some(&records[..]));
             assert_eq!(first.aborted_transactions.as_ref().unwrap()[0].first_offset, 6);
             assert_eq!((first.high_watermark, first.last_stable_offset), (10, 9));
             assert_eq!(second.error_code, 74);
