@@ -66,6 +66,12 @@ impl Transport {
     /// The error has the kind `InvalidData`, with a [`HandshakeError`], if one side does not accept the other.
     #[reactor::boxed(?Send)]
     pub async fn connect_tls(address: SocketAddr, host: &str, tls: &TlsClient) -> io::Result<Transport> {
+        Transport::begin_tls(Socket::connect(address).await?, host, tls).await
+    }
+
+    /// Like [`Transport::connect_tls`], on a socket that is connected.
+    #[reactor::boxed(?Send)]
+    pub async fn begin_tls(socket: Socket, host: &str, tls: &TlsClient) -> io::Result<Transport> {
         // a name may end with a dot, and certificates have none
         let name = host.strip_suffix('.').unwrap_or(host);
         let name = match name.parse::<IpAddr>() {
@@ -74,7 +80,6 @@ impl Transport {
                 .map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?,
         };
         let session = ClientConnection::new(tls.0.clone(), name).map_err(HandshakeError::from)?;
-        let socket = Socket::connect(address).await?;
         let stream = TlsStream::establish(socket, session).await?;
         Ok(Transport(Layer::Tls(Rc::new(stream))))
     }
@@ -93,7 +98,7 @@ impl Transport {
         }))
     }
 
-    pub(crate) fn plaintext(socket: Socket) -> Transport {
+    pub fn plaintext(socket: Socket) -> Transport {
         Transport(Layer::Plaintext(socket))
     }
 

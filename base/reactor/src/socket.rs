@@ -8,6 +8,7 @@ use std::rc::Rc;
 
 use bytes::{Bytes, BytesMut};
 
+use crate::PortClass;
 use crate::core;
 use crate::driver::Driver;
 #[cfg(feature = "simulation")]
@@ -58,16 +59,22 @@ impl Drop for BusyGuard<'_> {
 }
 
 impl Socket {
+    pub fn connect(address: SocketAddr) -> impl Future<Output = io::Result<Socket>> {
+        Socket::connect_from(address, None)
+    }
+
+    /// Connects from a port of this class. If the kernel offers none, any port will do.
     #[crate::boxed(?Send)]
-    pub async fn connect(address: SocketAddr) -> io::Result<Socket> {
+    pub async fn connect_from(address: SocketAddr, class: Option<PortClass>) -> io::Result<Socket> {
         let driver = core::current().driver.clone();
         #[cfg(feature = "simulation")]
         if let Driver::Sim(driver) = &driver {
             let context = driver.context().ok_or_else(|| sim_only(NO_NETWORK))?;
-            let stream = SimSocket::connect(&context.net, context.host, context.process, address).await?;
+            let stream =
+                SimSocket::connect(&context.net, context.host, context.process, address, class).await?;
             return Ok(Socket::of(Kind::Sim(stream), address));
         }
-        let socket = Rc::new(sys::socket::connect(address)?);
+        let socket = Rc::new(sys::socket::connect(address, class)?);
         let kind = match &driver {
             Driver::Uring(driver) => {
                 driver.ready(&socket, uring::Direction::Write).await?;

@@ -1,14 +1,14 @@
-//! Accepts connections, and assigns them to the shards in turn.
+//! Accepts connections, and assigns them to the shards in turn. A follower chooses its shard by its source port.
 
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::StoreUrl;
 use net::listener::Listener;
 use node::Node;
 use node::admission::{Admissions, Rejected};
-use reactor::Instant;
-use reactor::join_all;
+use reactor::{Instant, PortClass, join_all};
 use shard::{Router, Shard, ShardId};
 
 /// Interval of the log lines while `max.connections` is reached.
@@ -23,6 +23,7 @@ const HELD_MAX: usize = 1000;
 /// Accepts the connections of one listener until it fails.
 pub async fn accept(listener: Listener, name: String, node: Arc<Node>, main: Rc<Router>) {
     let mut turns = (0..main.shard_count()).cycle().map(ShardId);
+    let has_followers = node.config.store != StoreUrl::Embedded && name == node.config.replication.listener;
     let mut logged_at: Option<Instant> = None;
     // One more reference for each connection that is closed later.
     let held = Rc::new(());
@@ -70,7 +71,11 @@ pub async fn accept(listener: Listener, name: String, node: Arc<Node>, main: Rc<
         node.admissions.pace(&name).await;
         // Another listener may have accepted the last allowed connection meanwhile.
         node.admissions.until_room(&name).await;
-        match (node.admissions.take(&name, peer.ip()), turns.next()) {
+        let chosen = PortClass::number_of(peer.port(), main.shard_count()).filter(|_| has_followers);
+        match (
+            node.admissions.take(&name, peer.ip()),
+            chosen.map(ShardId).or_else(|| turns.next()),
+        ) {
             (Ok(admission), Some(shard)) => {
                 let name = name.clone();
                 drop(main.send(shard, move |shard: Rc<Shard>| {

@@ -7,6 +7,7 @@
 //! The simulator cannot suspend a blocking sync. The sync takes effect at once, and its caller waits afterwards: a helper
 //! before it returns the job's result, and a reactor before its next poll.
 
+use std::path::Path;
 use std::time::Duration;
 
 use super::disk::SimDisk;
@@ -49,9 +50,18 @@ impl SimDisk {
         self.machine().device_delay_ns = u64::try_from(delay.as_nanos()).unwrap_or(u64::MAX);
     }
 
+    /// Each asynchronous request for a file below `dir` takes this much longer, as if that directory had a slower disk.
+    pub fn set_directory_delay(&self, dir: &Path, delay: Duration) {
+        self.machine().directory_delay = Some((dir.to_owned(), delay));
+    }
+
     /// Waits for one asynchronous request.
-    pub(super) async fn wait_for_device(&self, latency_ns: u64) {
-        sleep(Duration::from_nanos(latency_ns)).await;
+    pub(super) async fn wait_for_device(&self, file: &str, latency_ns: u64) {
+        let delay = match &self.machine().directory_delay {
+            Some((dir, delay)) if Path::new(file).starts_with(dir) => *delay,
+            _ => Duration::ZERO,
+        };
+        sleep(Duration::from_nanos(latency_ns) + delay).await;
         let since_ns = self.machine().now_ns();
         self.complete(DeviceRequests { since_ns, count: 1 }).await;
     }
@@ -92,7 +102,6 @@ impl SimDisk {
 #[cfg(test)]
 mod tests {
     use std::cell::RefCell;
-    use std::path::Path;
     use std::rc::Rc;
 
     use super::*;

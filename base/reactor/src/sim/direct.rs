@@ -120,7 +120,7 @@ impl SimFile {
         let (sender, receiver) = oneshot::channel();
         let file = self.clone();
         spawn(async move {
-            file.disk.wait_for_device(latency).await;
+            file.disk.wait_for_device(&file.name, latency).await;
             let finished = file.with(|machine, file| {
                 let finished = machine.finish_direct(number);
                 machine.trace(

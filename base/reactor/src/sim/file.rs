@@ -155,7 +155,7 @@ impl SimFile {
             let mark = machine.file(file.node)?.mark();
             Ok((mark, machine.take_latency_ns()))
         })?;
-        self.disk.wait_for_device(latency).await;
+        self.disk.wait_for_device(&self.name, latency).await;
         self.finish_sync(mark)
     }
 
@@ -207,7 +207,7 @@ impl SimFile {
     /// Waits for the duration of one disk operation.
     async fn wait(&self) -> io::Result<()> {
         let latency = self.with(|machine, _| Ok(machine.take_latency_ns()))?;
-        self.disk.wait_for_device(latency).await;
+        self.disk.wait_for_device(&self.name, latency).await;
         Ok(())
     }
 }

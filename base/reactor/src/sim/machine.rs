@@ -71,6 +71,8 @@ pub(super) struct Machine {
     latency: Latency,
     /// See [`super::SimDisk::set_device_delay`].
     pub(super) device_delay_ns: u64,
+    /// See [`super::SimDisk::set_directory_delay`].
+    pub(super) directory_delay: Option<(std::path::PathBuf, std::time::Duration)>,
     /// Blocking requests of the current poll whose delay has yet to pass.
     pub(super) blocking_request_count: u64,
     now_ns: u64,
@@ -106,6 +108,7 @@ impl Machine {
             faults: Faults::default(),
             latency: Latency::default(),
             device_delay_ns: 0,
+            directory_delay: None,
             blocking_request_count: 0,
             now_ns: 0,
             wall_offset_ms: 0,

@@ -8,6 +8,7 @@ use std::os::fd::{AsRawFd, OwnedFd, RawFd};
 use bytes::{BufMut, BytesMut};
 
 use super::{check, check_len, fd::own};
+use crate::PortClass;
 
 const BACKLOG: libc::c_int = 1024;
 /// Values of boolean socket options.
@@ -77,17 +78,43 @@ pub(crate) fn listen(address: SocketAddr) -> io::Result<OwnedFd> {
         // Set explicitly, because a system setting may exclude IPv4 connections from the wildcard address.
         set_option(&socket, libc::IPPROTO_IPV6, libc::IPV6_V6ONLY, &OFF)?;
     }
-    let (storage, len) = to_os(address);
-    // SAFETY: `storage` holds an address of `len` bytes.
-    check(unsafe { libc::bind(socket.as_raw_fd(), storage.as_ptr().cast(), len) })?;
+    bind(&socket, address)?;
     // SAFETY: no pointers.
     check(unsafe { libc::listen(socket.as_raw_fd(), BACKLOG) })?;
     Ok(socket)
 }
 
+fn bind(socket: &OwnedFd, address: SocketAddr) -> io::Result<()> {
+    let (storage, len) = to_os(address);
+    // SAFETY: `storage` holds an address of `len` bytes.
+    check(unsafe { libc::bind(socket.as_raw_fd(), storage.as_ptr().cast(), len) })?;
+    Ok(())
+}
+
+/// A socket for a connection to `peer`, bound to a port of this class.
+fn bound_within(peer: SocketAddr, class: PortClass) -> Option<OwnedFd> {
+    /// The kernel's choice is random, so all attempts miss once in 500 million searches.
+    const ATTEMPTS_PER_CLASS: usize = 20;
+    let any = match peer {
+        SocketAddr::V4(_) => SocketAddr::from(([0_u8; 4], 0)),
+        SocketAddr::V6(_) => SocketAddr::from(([0_u8; 16], 0)),
+    };
+    for _ in 0..ATTEMPTS_PER_CLASS * class.count {
+        let socket = stream(&peer).ok()?;
+        bind(&socket, any).ok()?;
+        // After the bind, so that no other socket has the port. A server may then take it, also during TIME_WAIT.
+        set_option(&socket, libc::SOL_SOCKET, libc::SO_REUSEADDR, &ON).ok()?;
+        if class.contains(local_address(&socket).ok()?.port()) {
+            return Some(socket);
+        }
+    }
+    None
+}
+
 /// Starts to connect. The connect is complete when the socket is writable, see [`take_error`].
-pub(crate) fn connect(address: SocketAddr) -> io::Result<OwnedFd> {
-    let socket = stream(&address)?;
+pub(crate) fn connect(address: SocketAddr, class: Option<PortClass>) -> io::Result<OwnedFd> {
+    let bound = class.and_then(|class| bound_within(address, class));
+    let socket = bound.map_or_else(|| stream(&address), Ok)?;
     unpace_on_loopback(&socket, &address);
     let (storage, len) = to_os(address);
     // SAFETY: `storage` holds an address of `len` bytes.
@@ -269,7 +296,7 @@ mod tests {
             };
             let address = local_address(&listener).expect("bound");
             assert!(address.ip().is_loopback() && address.port() != 0);
-            let client = connect(address).expect("connect");
+            let client = connect(address, None).expect("connect");
             let server = loop {
                 match accept(listener.as_raw_fd()) {
                     Err(e) if e.kind() == io::ErrorKind::WouldBlock => std::thread::yield_now(),
@@ -294,7 +321,7 @@ mod tests {
             Err(error) => return crate::skip_test(format!("no IPv6: {error}")),
         };
         let port = local_address(&listener).expect("bound").port();
-        let client = connect((Ipv4Addr::LOCALHOST, port).into()).expect("connect");
+        let client = connect((Ipv4Addr::LOCALHOST, port).into(), None).expect("connect");
         let server = loop {
             match accept(listener.as_raw_fd()) {
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock => std::thread::yield_now(),

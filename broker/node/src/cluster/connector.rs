@@ -9,6 +9,7 @@ use metadata::store::ClusterSecret;
 use net::member_proof::{self, Keys};
 use net::tls::ClientTlsError;
 use net::transport::Transport;
+use reactor::{PortClass, Socket};
 use types::BrokerId;
 
 use crate::cluster::identities::Identities;
@@ -29,6 +30,7 @@ pub struct Connector {
     reachability: Reachability,
     identities: Identities,
     names: MemberNames,
+    source_ports: Option<PortClass>,
 }
 
 impl Connector {
@@ -66,6 +68,15 @@ impl Connector {
             transition: transition.clone(),
             reachability: reachability.clone(),
             ..self
+        }
+    }
+
+    /// For connections that should reach the shard with this number. They do if the other broker has as many shards, and no NAT changes
+    /// the source port. That shard owns the same partitions as the caller's.
+    pub fn to_shard(&self, number: usize, count: usize) -> Connector {
+        Connector {
+            source_ports: (count > 1).then_some(PortClass { number, count }),
+            ..self.clone()
         }
     }
 
@@ -152,16 +163,15 @@ impl Connector {
     }
 
     async fn open(&self, address: SocketAddr, endpoint: &Endpoint) -> io::Result<Transport> {
-        match &self.tls {
-            Some(tls) => match Transport::connect_tls(address, &endpoint.host, &tls.client()).await {
+        let connect = || Socket::connect_from(address, self.source_ports);
+        if let Some(tls) = &self.tls {
+            match Transport::begin_tls(connect().await?, &endpoint.host, &tls.client()).await {
                 // The other broker takes the handshake for a request that is too long.
-                Err(error) if is_closed(&error) && !self.transition.needs_tls(tls.demand) => {
-                    Transport::connect(address).await
-                }
-                connected => connected,
-            },
-            None => Transport::connect(address).await,
+                Err(error) if is_closed(&error) && !self.transition.needs_tls(tls.demand) => {}
+                connected => return connected,
+            }
         }
+        connect().await.map(Transport::plaintext)
     }
 }
 

@@ -11,6 +11,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use super::connection::{Connection, Flow, Hold, Segment, Side, other};
 use super::link::nanos;
 use super::{ConnectionId, Event, HostId, Net, ProcessId, State};
+use crate::PortClass;
 use crate::clock::now;
 use crate::send_chunk::SendChunk;
 use crate::sim;
@@ -77,8 +78,9 @@ impl SimSocket {
         host: HostId,
         process: ProcessId,
         address: SocketAddr,
+        class: Option<PortClass>,
     ) -> io::Result<SimSocket> {
-        let connection = net.with(|state| state.begin_connect(host, process, address))?;
+        let connection = net.with(|state| state.begin_connect(host, process, address, class))?;
         let socket = SimSocket {
             net: net.clone(),
             connection,
@@ -184,6 +186,7 @@ impl State {
         host: HostId,
         process: ProcessId,
         address: SocketAddr,
+        class: Option<PortClass>,
     ) -> io::Result<ConnectionId> {
         let now_ns = now().as_nanos();
         let Some(there) = self.host_of(host, address.ip()) else {
@@ -194,7 +197,13 @@ impl State {
         } else {
             host.ip()
         };
-        let local = SocketAddr::new(ip, self.free_port(host));
+        let mut local = SocketAddr::new(ip, self.free_port(host));
+        // As on Linux, a socket without a class gets an even port.
+        while !class.map_or(local.port().is_multiple_of(2), |class| {
+            class.contains(local.port())
+        }) {
+            local.set_port(self.free_port(host));
+        }
         let remote = SocketAddr::new(
             if there == host {
                 Ipv4Addr::LOCALHOST.into()
