@@ -40,7 +40,7 @@ async fn wait_and_read(shard: Rc<Shard>, request: ReadRequest) -> Result<Chunk, 
     let has_news = position.leader_epoch.0 != partition.leader_epoch()
         || position.next.offset < partition.log.last_stable_offset();
     if !has_news && request.wait_ms > 0 {
-        let (waiter, woken) = FetchWaiter::new(1);
+        let (waiter, woken) = FetchWaiter::once();
         partition.watch(waiter);
         drop(partition);
         let wait = Duration::from_millis(request.wait_ms.unsigned_abs().into()).min(WAIT_MAX);

@@ -140,6 +140,12 @@ async fn collect(shard: Rc<Shard>) -> Snapshot {
         &label,
         shard.router.overflow_depth() as f64,
     );
+    out.counter(
+        "shard_calls",
+        "Tasks that the shard has sent to other shards.",
+        &label,
+        shard.router.call_count(),
+    );
     out.gauge(
         "fetch_sessions",
         "Incremental fetch sessions.",

@@ -184,10 +184,15 @@ impl Readers {
         let (Some((arrived, from)), is_transient) = (new.arrival, new.id.is_transient) else {
             return;
         };
+        // A consumer at the end of an idle log is silent, too. It has stopped only if it has missed records.
+        let reached = new.read.start;
+        let has_stopped = |former: &Reader| {
+            former.silence(now) > SILENCE_MIN && (!former.read.is_empty() || former.read.end < reached)
+        };
         let is_predecessor = |former: &Reader| {
             former.id.is_transient == is_transient
                 && (former.committed_from..=former.read.end).contains(&from)
-                && (former.id.is_gone() || former.silence(now) > SILENCE_MIN)
+                && (former.id.is_gone() || has_stopped(former))
                 && former.last_seen <= arrived + SILENCE_MIN
         };
         let others = self.readers.iter().enumerate();

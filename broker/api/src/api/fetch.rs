@@ -1,12 +1,10 @@
 //! Fetch: sends records to consumers, by fetch session, as slices of files without copying.
 
-use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use engine::log::ReaderId;
-use kafka_protocol::protocol::StrBytes;
 use metadata::client_quota::QuotaKey;
 use net::connection::Reply;
 use net::connection::Wait;
@@ -14,22 +12,18 @@ use net::fetch::{
     AbortedTransaction, EpochEndOffset, FetchPartitionResponse, FetchRequest, FetchResponse,
     FetchTopicResponse, LeaderIdAndEpoch,
 };
-use node::access::RequestContext;
 use node::machine::memory_plan::ENTRY_BYTES;
 use node::quotas::delivery::Delivery;
 use shard::Shard;
 use shard::fetch::allowance::Allowance;
 use shard::fetch::read::{FetchBounds, PartitionRead};
-use shard::fetch::session::{
-    FetchKey, FetchSpec, LastSent, Plan, PlanKind, SessionError, SessionRequest, TopicRef,
-};
+use shard::fetch::subscription::TopicRef;
 use shard::replication::{self, FollowerCall};
-use types::{AclOperation, BrokerId, ErrorCode, ResourceType, TopicIdPartition};
-use uuid::Uuid;
+use types::{AclOperation, BrokerId, ErrorCode, ResourceType};
 
 use super::Api;
 use crate::handling::locate;
-use crate::handling::read_partitions::{self, Target};
+use crate::handling::read_partitions::{self, TOPIC_ID_SINCE, locate_topic};
 use crate::request::{Call, Outcome, bytes_at_once};
 
 pub static API: Api = Api::new(1, "Fetch", (4, 18), |shard, call| Box::pin(answer(shard, call)))
@@ -37,16 +31,11 @@ pub static API: Api = Api::new(1, "Fetch", (4, 18), |shard, call| Box::pin(answe
     .waiting(Wait::ForData)
     .counting_entries();
 
-const TOPIC_ID_SINCE: i16 = 13;
 const READ_COMMITTED: i8 = 1;
-/// Versions whose clients can also read from followers (KIP-392).
-const FROM_FOLLOWERS_SINCE: i16 = 11;
 /// Versions whose clients follow the name of the current leader (KIP-951).
 const CURRENT_LEADER_SINCE: i16 = 16;
 /// Pause before a response that lacks its records because memory is short. The client asks again at once.
 const SHORTAGE_PAUSE: Duration = Duration::from_millis(50);
-/// A fetch with more partitions is searched for repeated ones: each repetition would take memory for a list of batches.
-const REPEATED_PARTITIONS_MAX: usize = 256;
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let (version, correlation_id) = (call.version(), call.request.header.correlation_id);
@@ -92,35 +81,32 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         rack: (shard.node.config.replication.is_rack_aware && !request.rack_id.is_empty())
             .then(|| Arc::from(&*request.rack_id)),
     };
-    let session = session_request(version, request);
-    let planned = shard
-        .fetch_sessions
-        .borrow_mut()
-        .plan(reactor::now(), session, reactor::random_u64());
-    let plan = match planned {
+    let (now, connection) = (reactor::now(), call.context.connection.id);
+    let sessions = &shard.fetch_sessions;
+    let planned = sessions.borrow_mut().begin_fetch(
+        now,
+        connection,
+        &request,
+        version >= TOPIC_ID_SINCE,
+        reactor::random_u64,
+    );
+    drop(request);
+    let mut plan = match planned {
         Ok(plan) => plan,
         Err(error) => {
-            let response = FetchResponse {
-                error: session_error(error),
-                ..empty()
-            };
+            let response = FetchResponse { error, ..empty() };
             return Ok(Reply::Frame(response.into_pieces(version, correlation_id)));
         }
     };
     // The partitions of a session were not in the request, so nobody has counted them yet.
-    let is_incremental = plan.kind == PlanKind::Incremental;
-    let _entries =
-        is_incremental.then(|| memory.charge(plan.partitions.len() * ENTRY_BYTES, API.conduct.order));
+    let entry_bytes = plan.subscription.partition_count() * ENTRY_BYTES;
+    let _entries = plan
+        .is_incremental
+        .then(|| memory.charge(entry_bytes, API.conduct.order));
     let acl_version = call.context.acl_version();
-    let targets: Vec<Target> = plan
-        .partitions
-        .iter()
-        .map(|(key, spec)| (locate_key(&shard, &call.context, key), *spec))
-        .collect();
-    let (read_committed, max_wait) = (bounds.read_committed, bounds.max_wait);
-    let mut reads = read_partitions::read(&shard, &call.context.connection, &targets, bounds).await?;
+    let mut reads = read_partitions::read(&shard, &call.context, &mut plan, &bounds, now).await?;
     if Allowance::now(&shard.node.memory, &memory).cut(&mut reads) {
-        reactor::sleep(SHORTAGE_PAUSE.min(max_wait)).await;
+        reactor::sleep(SHORTAGE_PAUSE.min(bounds.max_wait)).await;
     }
     if let Some(quota) = &quota {
         let bytes = reads.iter().map(|read| u64::from(read.bytes)).sum();
@@ -130,8 +116,11 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     }
     // A permission that was revoked while the fetch waited counts at once. Kafka checks only at arrival.
     if acl_version != call.context.acl_version() {
-        for ((key, _), read) in plan.partitions.iter().zip(&mut reads) {
-            if let Err(code @ ErrorCode::TopicAuthorizationFailed) = locate_key(&shard, &call.context, key) {
+        let image = shard.image();
+        for (topic, read) in plan.subscription.selected_topics().zip(&mut reads) {
+            if let Err(code @ ErrorCode::TopicAuthorizationFailed) =
+                locate_topic(&call.context, &image, topic)
+            {
                 *read = PartitionRead::refused(code);
             }
         }
@@ -142,7 +131,21 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             read.code = for_consumer(&call, read.code);
         }
     }
-    let mut response = respond(&shard, &plan, reads, read_committed, version);
+    let mut response = FetchResponse {
+        session_id: plan.session_id,
+        ..empty()
+    };
+    plan.subscription.respond(reads, |topic, index, read| {
+        push(
+            &shard,
+            &mut response,
+            (topic, index),
+            read,
+            bounds.read_committed,
+            version,
+        );
+    });
+    sessions.borrow_mut().end_fetch(connection, plan);
     if response
         .topics
         .iter()
@@ -192,132 +195,18 @@ fn refuse_all(request: &FetchRequest, code: ErrorCode) -> FetchResponse {
     }
 }
 
-fn session_error(error: SessionError) -> ErrorCode {
-    match error {
-        SessionError::NotFound => ErrorCode::FetchSessionIdNotFound,
-        SessionError::InvalidEpoch => ErrorCode::InvalidFetchSessionEpoch,
-        SessionError::TopicIdMix => ErrorCode::FetchSessionTopicIdError,
-    }
-}
-
-fn session_request(version: i16, request: FetchRequest) -> SessionRequest {
-    let topic_ref = |name: &StrBytes, id: Uuid| {
-        if version >= TOPIC_ID_SINCE {
-            TopicRef::Id(id)
-        } else {
-            TopicRef::Name(Arc::from(&**name))
-        }
-    };
-    let count: usize = request.topics.iter().map(|topic| topic.partitions.len()).sum();
-    let mut named = (count > REPEATED_PARTITIONS_MAX).then(HashMap::<TopicRef, HashSet<i32>>::new);
-    let mut partitions = Vec::with_capacity(count);
-    for topic in &request.topics {
-        let topic_ref = topic_ref(&topic.name, topic.topic_id);
-        let mut named = named
-            .as_mut()
-            .map(|named| named.entry(topic_ref.clone()).or_default());
-        let new = topic.partitions.iter();
-        let new = new.filter(|partition| named.as_mut().is_none_or(|named| named.insert(partition.index)));
-        partitions.extend(new.map(|partition| {
-            let spec = FetchSpec {
-                fetch_offset: partition.fetch_offset,
-                max_bytes: partition.partition_max_bytes,
-                current_leader_epoch: partition.current_leader_epoch,
-                last_fetched_epoch: partition.last_fetched_epoch,
-                log_start_offset: partition.log_start_offset,
-            };
-            (
-                FetchKey {
-                    topic: topic_ref.clone(),
-                    partition: partition.index,
-                },
-                spec,
-            )
-        }));
-    }
-    let forgotten = request.forgotten_topics.iter().flat_map(|topic| {
-        let topic_ref = topic_ref(&topic.name, topic.topic_id);
-        topic.partitions.iter().map(move |index| FetchKey {
-            topic: topic_ref.clone(),
-            partition: *index,
-        })
-    });
-    SessionRequest {
-        session_id: request.session_id,
-        epoch: request.session_epoch,
-        partitions,
-        forgotten: forgotten.collect(),
-    }
-}
-
-fn locate_key(
-    shard: &Shard,
-    context: &RequestContext,
-    key: &FetchKey,
-) -> Result<TopicIdPartition, ErrorCode> {
-    let image = shard.image();
-    let topic = match &key.topic {
-        TopicRef::Name(name) => locate::by_name(context, &image, name)?,
-        TopicRef::Id(id) => locate::by_id(context, &image, *id)?,
-    };
-    if context.api_version >= FROM_FOLLOWERS_SINCE {
-        locate::replicated_here(shard, topic, key.partition)
-    } else {
-        locate::led_here(shard, topic, key.partition)
-    }
-}
-
-/// Groups the results by topic. An incremental response omits unchanged partitions.
-fn respond(
-    shard: &Shard,
-    plan: &Plan,
-    reads: Vec<PartitionRead>,
-    read_committed: bool,
-    version: i16,
-) -> FetchResponse {
-    let mut sessions = shard.fetch_sessions.borrow_mut();
-    let mut response = FetchResponse {
-        session_id: plan.session_id,
-        ..empty()
-    };
-    let mut had_data = Vec::new();
-    for ((key, _), read) in plan.partitions.iter().zip(reads) {
-        if !read.code.is_ok() {
-            shard.metrics.error(API.key, read.code);
-        }
-        let sent = LastSent {
-            high_watermark: read.high_watermark,
-            log_start_offset: read.log_start_offset,
-            was_sent: true,
-        };
-        let news = read.bytes > 0
-            || !read.code.is_ok()
-            || read.diverging.is_some()
-            || read.preferred_replica.is_some();
-        let sent = sessions.record_sent(plan.session_id, key, sent, news);
-        if read.bytes > 0 {
-            had_data.push(key.clone());
-        }
-        if sent || plan.kind == PlanKind::Full {
-            push(shard, &mut response, key, read, read_committed, version);
-        }
-    }
-    sessions.rotate(plan.session_id, &had_data);
-    response
-}
-
+/// Adds a partition to the response. Adjacent partitions share their topic.
 fn push(
     shard: &Shard,
     response: &mut FetchResponse,
-    key: &FetchKey,
+    (topic, index): (&TopicRef, i32),
     read: PartitionRead,
     read_committed: bool,
     version: i16,
 ) {
-    let (name, topic_id) = match &key.topic {
-        TopicRef::Name(name) => (&**name, Uuid::nil()),
-        TopicRef::Id(id) => ("", *id),
-    };
+    if !read.code.is_ok() {
+        shard.metrics.error(API.key, read.code);
+    }
     let names_leader = version >= CURRENT_LEADER_SINCE
         && matches!(
             read.code,
@@ -330,18 +219,22 @@ fn push(
         diverging_epoch: read
             .diverging
             .map(|(epoch, end_offset)| EpochEndOffset { epoch, end_offset }),
-        current_leader: if names_leader { leader_of(shard, key) } else { None },
+        current_leader: if names_leader {
+            leader_of(shard, topic, index)
+        } else {
+            None
+        },
         preferred_read_replica: read.preferred_replica.unwrap_or(-1),
         // As in Kafka: read_committed consumers get a list, even an empty one. Others get null.
         aborted_transactions: (read_committed && read.code.is_ok()).then(|| aborted(&read)),
         records: read.records,
-        ..FetchPartitionResponse::failed(key.partition, read.code)
+        ..FetchPartitionResponse::failed(index, read.code)
     };
     match response.topics.last_mut() {
-        Some(topic) if *topic.name == *name && topic.topic_id == topic_id => topic.partitions.push(partition),
+        Some(last) if last.name == topic.name && last.topic_id == topic.id => last.partitions.push(partition),
         _ => response.topics.push(FetchTopicResponse {
-            name: StrBytes::from_string(name.to_owned()),
-            topic_id,
+            name: topic.name.clone(),
+            topic_id: topic.id,
             partitions: vec![partition],
         }),
     }
@@ -355,13 +248,9 @@ fn aborted(read: &PartitionRead) -> Vec<AbortedTransaction> {
     entries.collect()
 }
 
-fn leader_of(shard: &Shard, key: &FetchKey) -> Option<LeaderIdAndEpoch> {
+fn leader_of(shard: &Shard, topic: &TopicRef, index: i32) -> Option<LeaderIdAndEpoch> {
     let image = shard.image();
-    let topic = match &key.topic {
-        TopicRef::Name(name) => image.topic_by_name(name)?,
-        TopicRef::Id(id) => image.topic(*id)?,
-    };
-    let partition = locate::partition(topic, key.partition)?;
+    let partition = locate::partition(image.topic(topic.id)?, index)?;
     Some(LeaderIdAndEpoch {
         leader_id: partition.leader?.0,
         leader_epoch: partition.leader_epoch.0,

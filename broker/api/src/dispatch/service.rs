@@ -97,9 +97,13 @@ impl Service for Dispatch {
     }
 
     fn ended(&self, connection: &ConnectionContext, reason: &CloseReason) {
-        let Some(shard) = self.shard.upgrade().filter(|_| reason.is_refusal()) else {
+        let Some(shard) = self.shard.upgrade() else {
             return;
         };
+        shard.fetch_sessions.borrow_mut().connection_ended(connection.id);
+        if !reason.is_refusal() {
+            return;
+        }
         // A client that does not re-authenticate in time is disconnected. This is not a failed authentication.
         if let (CloseReason::Authentication(why), None) = (reason, &*connection.session.borrow()) {
             let (peer, listener) = (connection.peer.get(), &connection.listener);

@@ -1,185 +1,93 @@
 //! Reads the partitions of one fetch on their shards, and waits if there are too few records.
 
 use std::cell::Cell;
-use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use engine::log::ReadFrom;
-use futures_util::future::{Either, select};
-use net::connection::ConnectionContext;
-use reactor::{Instant, oneshot};
+use metadata::image::{ClusterImage, TopicImage};
+use node::access::RequestContext;
+use reactor::Instant;
 use shard::fetch::division::divide;
-use shard::fetch::read::{EmptyRead, FetchBounds, PartitionRead, read_here};
-use shard::fetch::session::{FetchKey, FetchSpec};
+use shard::fetch::read::{FetchBounds, FetchSpec, PartitionRead, read_here};
+use shard::fetch::session::Plan;
+use shard::fetch::subscription::{Conditions, REFRESH_MAX, Subscription, TopicRef};
 use shard::partition::{FetchWaiter, Partition};
-use shard::{Shard, ShardGone, on_owner, scatter};
+use shard::{Shard, ShardGone, scatter};
 use types::{ErrorCode, Offset, TopicIdPartition};
 
-/// A partition to read, or the error for it.
-pub type Target = (Result<TopicIdPartition, ErrorCode>, FetchSpec);
+use super::locate;
 
-/// Memory that a waiting fetch keeps for a partition: its entries in the plan and in the targets, its first result, and an entry in the
-/// partition's list of waiters. That list grows by doubling, and up to half of it are fetches that have ended.
-const IDLE_ENTRY_BYTES: usize = size_of::<(FetchKey, FetchSpec)>()
-    + size_of::<Target>()
-    + size_of::<Option<EmptyRead>>()
-    + 4 * size_of::<Arc<FetchWaiter>>();
-/// A fetch with more partitions waits on the shard of its connection, which accounts for the memory of its reads.
-const MOVED_PARTITIONS_MAX: usize = 4;
+pub const TOPIC_ID_SINCE: i16 = 13;
+/// Versions whose clients can also read from followers (KIP-392).
+const FROM_FOLLOWERS_SINCE: i16 = 11;
 /// A fetch that finds no memory to wait in is answered at once. The next one of its client begins after this time.
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
-/// Reads all `targets`. If they have less than `min_bytes` and no result is urgent, waits up to `max_wait`
-/// for more and reads again. Results are in the order of `targets`. They have at most `max_bytes`, unless the
-/// first batch is larger.
+/// Reads the partitions that are not current. If they have less than `min_bytes` and no result is urgent, waits up to `max_wait` for more,
+/// and reads again. The results are for [`Subscription::respond`]. They have at most `max_bytes`, unless the first batch is larger.
 ///
 /// A fetch that would be empty while a download runs waits for it, up to `remote.fetch.max.wait.ms` after its start (KIP-1018).
 /// Otherwise a client that does not want to wait for new records would poll for old ones.
 pub async fn read(
     shard: &Rc<Shard>,
-    connection: &ConnectionContext,
-    targets: &[Target],
-    bounds: FetchBounds,
-) -> Result<Vec<PartitionRead>, ShardGone> {
-    let began = shard.node.remote.is_some().then(reactor::now);
-    let reads = read_or_wait(shard, connection, targets, &bounds).await?;
-    let has_news = |read: &PartitionRead| read.bytes > 0 || read.is_urgent();
-    let is_due = |_: &Instant| reads.iter().any(PartitionRead::is_loading) && !reads.iter().any(has_news);
-    let Some(began) = began.filter(is_due) else {
-        return Ok(reads);
-    };
-    let deadline = began + Duration::from_millis(shard.dynamic().remote_fetch_max_wait_ms);
-    let bounds = FetchBounds {
-        min_bytes: 1,
-        max_wait: deadline.saturating_since(reactor::now()),
-        ..bounds
-    };
-    if bounds.max_wait.is_zero() {
-        return Ok(reads);
-    }
-    // boxed: rare, and it would double the size of every fetch's future
-    Box::pin(read_or_wait(shard, connection, targets, &bounds)).await
-}
-
-async fn read_or_wait(
-    shard: &Rc<Shard>,
-    connection: &ConnectionContext,
-    targets: &[Target],
+    context: &RequestContext,
+    plan: &mut Plan,
     bounds: &FetchBounds,
+    began: Instant,
 ) -> Result<Vec<PartitionRead>, ShardGone> {
-    if bounds.wanted_bytes() == 0 || bounds.max_wait.is_zero() || targets.is_empty() {
-        return read_once(shard, targets, bounds, None, &[]).await;
-    }
-    if let Some(key) = of_one_other_shard(shard, targets) {
-        // So few partitions count as a part of the connection.
-        let _idle = connection.memory.idle(0);
-        // boxed: its future contains that of the lines below
-        return Box::pin(wait_on_owner(shard, key, targets, bounds)).await;
-    }
-    let (mut reads, wait) = read_first(shard, targets, bounds).await?;
-    let Some(wait) = wait else { return Ok(reads) };
-    let Some(idle) = connection.memory.idle(targets.len() * IDLE_ENTRY_BYTES) else {
-        connection.throttle.delay(POLL_EVERY.min(bounds.max_wait));
-        withhold(&mut reads);
-        return Ok(reads);
-    };
-    let unchanged = wait.for_changes(shard, targets, reads).await;
-    idle.end().await;
-    read_once(shard, targets, bounds, None, &unchanged).await
-}
-
-/// One of the partitions, if they are few, and another shard owns them all.
-fn of_one_other_shard(shard: &Shard, targets: &[Target]) -> Option<TopicIdPartition> {
-    if targets.len() > MOVED_PARTITIONS_MAX {
-        return None;
-    }
-    let first = targets.first()?.0.ok()?;
-    let owner = shard.owner(&first);
-    let has_owner = |(key, _): &Target| key.is_ok_and(|key| shard.owner(&key) == owner);
-    (owner != shard.id() && targets.iter().all(has_owner)).then_some(first)
-}
-
-/// Reads and waits on the shard that owns `key`. One shard then wakes the other twice for a fetch, instead of four times.
-async fn wait_on_owner(
-    shard: &Rc<Shard>,
-    key: TopicIdPartition,
-    targets: &[Target],
-    bounds: &FetchBounds,
-) -> Result<Vec<PartitionRead>, ShardGone> {
-    // A client may ask for a wait of weeks, and then disconnect.
-    let (_wanted, abandoned) = reactor::oneshot::<()>();
-    let fetch = (targets.to_vec(), bounds.clone());
-    let work = |shard, _, (targets, bounds): (Vec<Target>, FetchBounds)| async move {
-        let (reads, wait) = read_first(&shard, &targets, &bounds).await?;
-        let Some(wait) = wait else { return Ok(reads) };
-        let unchanged = match select(pin!(wait.for_changes(&shard, &targets, reads)), abandoned).await {
-            Either::Left((unchanged, _)) => unchanged,
-            Either::Right(_) => return Ok(Vec::new()),
+    let (subscription, connection) = (&mut *plan.subscription, &context.connection);
+    let (mut now, mut deadline) = (began, began + bounds.max_wait);
+    let (mut wanted_bytes, mut may_await_download) = (bounds.wanted_bytes(), true);
+    let mut reads = loop {
+        // At least one byte, so that the end of a download is not missed.
+        let reads = read_once(shard, context, subscription, bounds, wanted_bytes.max(1), now).await?;
+        let found_bytes: u64 = reads.iter().map(|read| u64::from(read.bytes)).sum();
+        if subscription.partition_count() == 0 || reads.iter().any(PartitionRead::is_urgent) {
+            break reads;
+        }
+        // Only one wait is for `min_bytes`: two partitions may have enough together while only one fits into `max_bytes`.
+        if found_bytes >= std::mem::take(&mut wanted_bytes) {
+            let is_loading = found_bytes == 0 && reads.iter().any(PartitionRead::is_loading);
+            if !is_loading || !std::mem::take(&mut may_await_download) {
+                break reads;
+            }
+            deadline = began + Duration::from_millis(shard.dynamic().remote_fetch_max_wait_ms);
+        }
+        let uncounted_bytes = if plan.is_kept {
+            0
+        } else {
+            subscription.memory_bytes()
         };
-        read_once(&shard, &targets, &bounds, None, &unchanged).await
+        let Some(idle) = connection.memory.idle(uncounted_bytes) else {
+            connection
+                .throttle
+                .delay(POLL_EVERY.min(deadline.saturating_since(began)));
+            break reads;
+        };
+        drop(reads); // their records would stay in memory for as long as the client wants to wait
+        let (signal, waiting) = (subscription.signal(), Waiting::new(shard));
+        signal.count(found_bytes);
+        let _woken_or_late = reactor::timeout(deadline.saturating_since(reactor::now()), signal.wait()).await;
+        drop(waiting);
+        idle.end().await;
+        now = reactor::now();
     };
-    on_owner(shard, key, fetch, work).await?
-}
-
-/// Without a wait, the results are the response.
-async fn read_first(
-    shard: &Rc<Shard>,
-    targets: &[Target],
-    bounds: &FetchBounds,
-) -> Result<(Vec<PartitionRead>, Option<Wait>), ShardGone> {
-    let deadline = reactor::now() + bounds.max_wait;
-    let (waiter, woken) = FetchWaiter::new(bounds.wanted_bytes());
-    let mut reads = read_once(shard, targets, bounds, Some(waiter.clone()), &[]).await?;
-    let found: i64 = reads.iter().map(|read| i64::from(read.bytes)).sum();
-    if found >= bounds.wanted_bytes() || reads.iter().any(PartitionRead::is_urgent) {
-        withhold(&mut reads);
-        return Ok((reads, None));
-    }
-    let wait = Wait {
-        waiter,
-        woken,
-        deadline,
-    };
-    Ok((reads, Some(wait)))
-}
-
-fn withhold(reads: &mut [PartitionRead]) {
     let withheld = reads.iter_mut().filter(|read| read.is_withheld);
     withheld.for_each(PartitionRead::withhold);
+    Ok(reads)
 }
 
-/// The read after it is the response, however small. Two partitions may have enough together while only one fits into `max_bytes`.
-/// Repeating until there were enough would then never end, and block other tasks.
-struct Wait {
-    waiter: Arc<FetchWaiter>,
-    woken: oneshot::Receiver<()>,
-    deadline: Instant,
-}
-
-impl Wait {
-    /// Returns those of the first results that still hold. One record then causes no second read of a consumer's other partitions,
-    /// and wakes none of their shards.
-    async fn for_changes(
-        self,
-        shard: &Shard,
-        targets: &[Target],
-        first: Vec<PartitionRead>,
-    ) -> Vec<Option<EmptyRead>> {
-        let mut unchanged = Vec::from_iter(first.iter().map(PartitionRead::as_empty));
-        drop(first); // their records would stay in memory for as long as the client wants to wait
-        let _waiting = Waiting::new(shard);
-        let timeout = self.deadline.saturating_since(reactor::now());
-        let is_woken = reactor::timeout(timeout, self.woken).await.is_ok();
-        // Without a session, another broker may lead these partitions by now.
-        if !is_woken || !shard.node.session.is_live(reactor::now()) {
-            return Vec::new();
-        }
-        for (read, (key, _)) in unchanged.iter_mut().zip(targets) {
-            read.take_if(|_| key.is_ok_and(|key| self.waiter.may_have_changed(&key)));
-        }
-        unchanged
+/// The topic of a fetch, if the client may read it.
+pub fn locate_topic<'i>(
+    context: &RequestContext,
+    image: &'i ClusterImage,
+    topic: &TopicRef,
+) -> Result<&'i Arc<TopicImage>, ErrorCode> {
+    match context.api_version {
+        TOPIC_ID_SINCE.. => locate::by_id(context, image, topic.id),
+        _ => locate::by_name(context, image, &topic.name),
     }
 }
 
@@ -200,35 +108,60 @@ impl Drop for Waiting<'_> {
     }
 }
 
-/// Reads the targets for which `known` has no result.
 async fn read_once(
     shard: &Rc<Shard>,
-    targets: &[Target],
+    context: &RequestContext,
+    subscription: &mut Subscription,
     bounds: &FetchBounds,
-    waiter: Option<Arc<FetchWaiter>>,
-    known: &[Option<EmptyRead>],
+    wanted_bytes: u64,
+    now: Instant,
 ) -> Result<Vec<PartitionRead>, ShardGone> {
-    let known_at = |at: usize| known.get(at).copied().flatten();
-    let mut items = Vec::with_capacity(targets.len() - known.iter().flatten().count());
-    for (at, (key, spec)) in targets.iter().enumerate() {
-        if let (Ok(key), None) = (key, known_at(at)) {
-            items.push((*key, (*spec, bounds.clone(), waiter.clone())));
+    let (image, mut items, mut refused) = (shard.image(), Vec::new(), Vec::new());
+    let conditions = Conditions {
+        placement_version: shard.cluster.placement_version(),
+        acl_version: context.acl_version(),
+        has_broker_session: shard.node.session.is_live(now),
+        offline_dir_count: shard.node.log_dirs.offline_count(),
+        has_actor: context.connection.has_actor.get(),
+        api_version: context.api_version,
+        read_committed: bounds.read_committed,
+        rack: bounds.rack.clone(),
+    };
+    let locate_partition = match context.api_version {
+        FROM_FOLLOWERS_SINCE.. => locate::replicated_here,
+        _ => locate::led_here,
+    };
+    subscription.select(
+        conditions,
+        wanted_bytes,
+        |topic, index, spec, waiter| match locate_topic(context, &image, topic)
+            .and_then(|topic| locate_partition(shard, topic, index))
+        {
+            Ok(key) => items.push((key, (spec, bounds.clone(), waiter))),
+            Err(code) => refused.push((items.len() + refused.len(), code)),
+        },
+    );
+    drop(image);
+    let mut reads = match items.is_empty() {
+        true => Vec::new(),
+        false => scatter(shard, items, read_partition).await?,
+    };
+    if !refused.is_empty() {
+        let mut done = std::mem::take(&mut reads).into_iter();
+        for (position, code) in refused {
+            reads.extend(done.by_ref().take(position - reads.len()));
+            reads.push(PartitionRead::refused(code));
         }
+        reads.extend(done);
     }
-    let mut done = scatter(shard, items, read_partition).await?.into_iter();
-    let mut reads = Vec::with_capacity(targets.len());
-    for (at, (key, _)) in targets.iter().enumerate() {
-        reads.push(match (key, known_at(at)) {
-            (Ok(_), None) => done.next().ok_or(ShardGone)?,
-            (Ok(_), Some(read)) => read.into(),
-            (Err(code), _) => PartitionRead::refused(*code),
-        });
-    }
+    // A log must not close between two refreshes.
+    let refresh_max = REFRESH_MAX.min(Duration::from_millis(shard.node.config.log.idle_ms / 2));
+    subscription.note_reads(now, &reads, refresh_max);
     divide(&mut reads, bounds.max_bytes);
     Ok(reads)
 }
 
-type Ask = (FetchSpec, FetchBounds, Option<Arc<FetchWaiter>>);
+type Ask = (FetchSpec, FetchBounds, Arc<FetchWaiter>);
 
 /// Pages fetched for one read before the shard itself waits for the disk. An index and a header need a few.
 /// More are needed only if the page cache is too small to keep them.
@@ -316,18 +249,14 @@ fn closest_replica(shard: &Shard, partition: &Partition, rack: &str, offset: Off
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use shard::fetch::subscription::PARTITION_BYTES;
 
     /// Breaks in production: operators size a broker with wrong figures.
     #[test]
     fn the_manual_has_the_memory_of_a_waiting_fetch() {
         let manual = include_str!("../../../../docs/operate/machine-settings.md");
-        let partitions = net::connection::UNCOUNTED_IDLE_BYTES_MAX / IDLE_ENTRY_BYTES;
-        assert!(manual.contains(&format!(": {IDLE_ENTRY_BYTES} bytes for each partition")));
+        let partitions = net::connection::UNCOUNTED_IDLE_BYTES_MAX / PARTITION_BYTES - 1; // and their topic
+        assert!(manual.contains(&format!(": {PARTITION_BYTES} bytes for each partition")));
         assert!(manual.contains(&format!("fetches of more than {partitions} partitions")));
-        assert!(
-            2 * MOVED_PARTITIONS_MAX <= partitions,
-            "a moved fetch has its targets twice"
-        );
     }
 }

@@ -5,3 +5,4 @@ pub mod division;
 pub mod read;
 pub mod remote;
 pub mod session;
+pub mod subscription;

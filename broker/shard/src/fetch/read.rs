@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use engine::log::{AbortedTransaction, Absent, Prefer, ReadError, ReadFrom, ReadSlice, ReaderId};
 use engine::planted::{self, Bug};
+use net::fetch::FetchPartition;
 use node::remote::counters::TopicCounters;
 use reactor::SendChunk;
 use types::{ErrorCode, LeaderEpoch, Offset};
 
 use crate::fetch::remote::{self, RemoteRead, RemoteTier};
-use crate::fetch::session::FetchSpec;
 use crate::partition::{FetchWaiter, Partition, check_leader_epoch};
 
 /// The limits of a whole fetch.
@@ -28,8 +28,43 @@ pub struct FetchBounds {
 
 impl FetchBounds {
     /// Bytes to wait for: `min_bytes`, but no more than the response may have. 0: answer at once.
-    pub fn wanted_bytes(&self) -> i64 {
-        i64::from(self.min_bytes).clamp(0, i64::from(self.max_bytes))
+    pub fn wanted_bytes(&self) -> u64 {
+        match self.max_wait.is_zero() {
+            true => 0,
+            false => u32::try_from(self.min_bytes)
+                .unwrap_or(0)
+                .min(self.max_bytes)
+                .into(),
+        }
+    }
+}
+
+/// The consumer's parameters for one partition.
+#[derive(Clone, Copy, Debug)]
+pub struct FetchSpec {
+    pub fetch_offset: i64,
+    max_bytes: i32,
+    current_leader_epoch: i32,
+    last_fetched_epoch: i32,
+}
+
+impl From<&FetchPartition> for FetchSpec {
+    fn from(partition: &FetchPartition) -> FetchSpec {
+        FetchSpec {
+            fetch_offset: partition.fetch_offset,
+            max_bytes: partition.partition_max_bytes,
+            current_leader_epoch: partition.current_leader_epoch,
+            last_fetched_epoch: partition.last_fetched_epoch,
+        }
+    }
+}
+
+impl FetchSpec {
+    /// Whether the checks of the epochs, which `earlier` has passed, would have the same result.
+    pub(super) fn passes_checks_of(&self, earlier: &FetchSpec) -> bool {
+        let position = |spec: &FetchSpec| (spec.last_fetched_epoch, spec.fetch_offset);
+        self.current_leader_epoch == earlier.current_leader_epoch
+            && (self.last_fetched_epoch < 0 || position(self) == position(earlier))
     }
 }
 
@@ -54,6 +89,8 @@ pub struct PartitionRead {
     pub diverging: Option<(i32, i64)>,
     /// More records are readable than one read can return, because of a limit of the fetch or the end of a segment.
     pub has_backlog: bool,
+    /// A read from this offset would be empty until the partition wakes the waiter of this read.
+    pub watched_from: Option<i64>,
     /// See `is_unsettled`.
     pub is_withheld: bool,
     /// `None` if the offset is in the local log.
@@ -70,16 +107,17 @@ pub enum RemoteState {
     },
 }
 
-/// A result with nothing but the offsets of its partition. It is small enough for a waiting fetch to keep.
+/// The empty result of a read at `offset`. It is small enough to keep between fetches.
 #[derive(Clone, Copy, Debug)]
-pub struct EmptyRead {
+pub(super) struct LogEnd {
+    pub(super) offset: i64,
     high_watermark: i64,
     last_stable_offset: i64,
     log_start_offset: i64,
 }
 
-impl From<EmptyRead> for PartitionRead {
-    fn from(read: EmptyRead) -> PartitionRead {
+impl From<LogEnd> for PartitionRead {
+    fn from(read: LogEnd) -> PartitionRead {
         PartitionRead {
             high_watermark: read.high_watermark,
             last_stable_offset: read.last_stable_offset,
@@ -104,6 +142,7 @@ impl PartitionRead {
             growth_bytes: 0,
             purge: None,
             has_backlog: false,
+            watched_from: None,
             is_withheld: false,
             remote: None,
         }
@@ -144,10 +183,9 @@ impl PartitionRead {
             || ((self.has_backlog || self.remote.is_some()) && self.bytes > 0)
     }
 
-    /// `None` if another read may have another result, although the partition has not changed.
-    pub fn as_empty(&self) -> Option<EmptyRead> {
-        let is_empty = self.bytes == 0 && !self.is_urgent() && !self.is_withheld && self.remote.is_none();
-        is_empty.then_some(EmptyRead {
+    pub(super) fn log_end(&self) -> Option<LogEnd> {
+        Some(LogEnd {
+            offset: self.watched_from?,
             high_watermark: self.high_watermark,
             last_stable_offset: self.last_stable_offset,
             log_start_offset: self.log_start_offset,
@@ -177,7 +215,7 @@ pub fn read_here(
     partition: &Partition,
     spec: &FetchSpec,
     bounds: &FetchBounds,
-    waiter: Option<Arc<FetchWaiter>>,
+    waiter: Arc<FetchWaiter>,
     closer: Option<i32>,
     read_from: ReadFrom,
     tier: Option<RemoteTier>,
@@ -215,19 +253,14 @@ pub fn read_here(
     let mut from = Offset(spec.fetch_offset);
     if is_unsettled(partition, from) {
         read.is_withheld = true;
-        match waiter {
-            Some(waiter) => partition.watch(waiter),
-            None => read.withhold(),
-        }
+        partition.watch(waiter);
         return Ok(read);
     }
     if let Some(tier) = tier {
-        match tier.read(&bounds.reader, from..below, max_bytes, waiter.as_ref()) {
+        match tier.read(&bounds.reader, from..below, max_bytes, Some(&waiter)) {
             Ok(RemoteRead::Local(offset)) => from = offset,
             Ok(RemoteRead::Loading) => {
-                if let Some(waiter) = waiter {
-                    partition.watch_during_download(waiter);
-                }
+                partition.watch_during_download(waiter);
                 read.remote = Some(RemoteState::Loading);
                 return Ok(read);
             }
@@ -241,7 +274,7 @@ pub fn read_here(
                 if bounds.read_committed {
                     read.aborted = records.aborted;
                 }
-                if let Some(waiter) = waiter.filter(|_| read.bytes == 0) {
+                if read.bytes == 0 {
                     partition.watch(waiter);
                 }
                 return Ok(read);
@@ -279,20 +312,15 @@ pub fn read_here(
             read.records = pieces;
             read.bytes = bytes;
             read.aborted = aborted;
-            if let Some(waiter) = waiter {
-                waiter.add(i64::from(bytes));
-                if !waiter.is_satisfied() {
-                    partition.watch(waiter);
-                }
+            let is_at_end = !read.has_backlog && !is_unsettled(partition, next_offset);
+            read.watched_from = is_at_end.then_some(next_offset.0);
+            if !read.is_urgent() {
+                partition.watch(waiter);
             }
         }
         Err(ReadError::Absent(absent)) => return Err(absent),
         // The consumer has read further on the source. With an error, it would reset its position.
-        Err(ReadError::OffsetOutOfRange { .. }) if partition.lags_behind(from) => {
-            if let Some(waiter) = waiter {
-                partition.watch(waiter);
-            }
-        }
+        Err(ReadError::OffsetOutOfRange { .. }) if partition.lags_behind(from) => partition.watch(waiter),
         Err(ReadError::OffsetOutOfRange { .. }) => read.code = ErrorCode::OffsetOutOfRange,
         Err(error) => {
             tracing::error!(topic = %partition.topic, partition = partition.id.partition.0, %error, "cannot read records");

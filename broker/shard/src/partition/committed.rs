@@ -68,11 +68,11 @@ impl Partition {
         while let Some((end, bytes)) = unreadable.front()
             && *end <= committed
         {
-            readable += bytes;
+            readable += bytes.unsigned_abs();
             unreadable.pop_front();
         }
         drop(unreadable);
-        self.watchers.borrow_mut().readable(&self.id, readable);
+        self.watchers.borrow_mut().readable(readable);
         self.acknowledgements.reached(committed);
         for follower in &*self.followers.borrow() {
             follower.watermarks_changed(&self.id);

@@ -20,6 +20,7 @@ mod remote_tier;
 mod role;
 mod schema_check;
 mod schema_queues;
+mod signal;
 mod transaction_queues;
 mod usage;
 pub mod whole_log;
@@ -36,6 +37,7 @@ pub use produce_error::ProduceError;
 pub use purgatory::{FetchWaiter, Watchers};
 pub use remote_tier::RemoteTier;
 pub use role::RoleFacts;
+pub use signal::Signal;
 pub use transaction_queues::AppendTicket;
 pub use usage::Busy;
 

@@ -138,7 +138,7 @@ impl Partition {
             && self.log.fault().is_none()
             && !self.log.has_suspect()
             && !self.committing_unawaited.get()
-            && self.watchers.borrow_mut().is_empty()
+            && !self.watchers.borrow().has_waiting_fetch()
     }
 
     /// Whether the log can be dropped without closing it: its files have not changed since it was opened.

@@ -5,7 +5,7 @@
 //! ```
 //! Only one fetch is in flight. The leader handles a connection's requests one after the other. A second
 //! fetch would carry outdated positions when the leader reads it, and would get the same records as the
-//! first.
+//! first. The next fetch does not wait for commits that are late (`super::commit_times`).
 
 use std::pin::pin;
 use std::rc::Rc;
@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use engine::batch::{Batch, BatchHeader};
-use engine::log::{AppendError, DiskFault, FollowerAppendError, Purge};
+use engine::log::{AppendError, FollowerAppendError, Purge};
 use engine::replica::{Diverging, FetchedPartition, FollowerAction, Refusal, Tiered};
 use engine::thresholds;
 use futures_util::future::{Either, select};
@@ -22,15 +22,15 @@ use types::TopicIdPartition;
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionId};
 
 use super::bootstrap::Bootstrap;
+use super::commits::{self, Commit};
 use super::fetchers::{Fetcher, LinkState};
-use super::follower_throttle::{self, ResponseSize};
+use super::follower_throttle::ResponseSize;
 use super::leader_session::{FetchError, LeaderLink, Purpose, registration_of};
 use super::link::LinkError;
 use super::link_watch::LinkWatch;
 use super::log_start::sync_and_report;
 use super::repair::repair;
 use super::room;
-use super::session::is_on_shard;
 use crate::partition::{Partition, RemoteTier};
 use crate::shard::Shard;
 
@@ -96,15 +96,6 @@ async fn follow_leader(
         watch.works();
     }
     fetcher.begin_session();
-    let own_shard = (shard.id().0, shard.router.shard_count());
-    // The leader's listener assigns connections to its shards in turn. One of the next connections reaches
-    // the shard that owns the partitions followed here. That does not pay for a connection that lasts for one move.
-    for _ in 1..2 * own_shard.1 {
-        if fetcher.purpose == Purpose::CatchUp || is_on_shard(session.leader.fetch.session_id, own_shard) {
-            break;
-        }
-        session = LeaderSession::begin(shard, fetcher).await?;
-    }
     loop {
         let is_over = fetcher.is_empty() && session.leader.in_flight.is_none();
         if is_over || fetcher.is_stopped() {
@@ -168,6 +159,10 @@ impl<'a> LeaderSession<'a> {
         if self.fetcher.is_working() {
             self.leader.fetch.max_wait_ms = wait.min(WAIT_WHILE_WORKING_MS);
         }
+        if let Some(limit) = self.fetcher.commits.fetch_wait(now) {
+            let limit_ms = limit.as_millis().clamp(1, WAIT_WHILE_WORKING_MS as u128) as i32;
+            self.leader.fetch.max_wait_ms = wait.min(limit_ms);
+        }
         // Only the next fetch can name a partition whose turn has come.
         if !self.fetcher.turns.is_empty()
             && let Some(at) = self.fetcher.turns.next_grant_at(self.shard)
@@ -222,17 +217,7 @@ impl<'a> LeaderSession<'a> {
     }
 }
 
-/// Records of one partition that were appended, and must be on disk before the next fetch.
-struct Appended<C> {
-    partition: Rc<Partition>,
-    epoch: LeaderEpoch,
-    high_watermark: Offset,
-    log_start: Offset,
-    size: ResponseSize,
-    commit: C,
-}
-
-/// Handles a response. When this returns, the appended records are on disk, unless it is full.
+/// Handles a response. When this returns, the appended records are on disk, unless their commits are late.
 async fn handle_response(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, answer: ReplicaFetchResponse) {
     fetcher.link.set(LinkState::Works);
     let (mut appended, mut closed) = (Vec::new(), Vec::new());
@@ -245,7 +230,7 @@ async fn handle_response(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, answer: Repli
                 shard.replication.transfers.wake();
             }
         } else if let Some(partition) = shard.partitions.opened(&key) {
-            appended.extend(handle_partition(shard, fetcher, partition, fetched).await);
+            appended.extend(handle_partition(shard, fetcher, partition, fetched).map(Commit::begin));
         } else if needs_open_log(shard, fetcher, &fetched) {
             closed.push(fetched);
         }
@@ -258,13 +243,13 @@ async fn handle_response(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, answer: Repli
     }
     for fetched in closed {
         match shard.partitions.opened(&key_of(&fetched)) {
-            Some(partition) => appended.extend(handle_partition(shard, fetcher, partition, fetched).await),
+            Some(partition) => {
+                appended.extend(handle_partition(shard, fetcher, partition, fetched).map(Commit::begin))
+            }
             None => fetch_when_open(shard, fetcher, key_of(&fetched)),
         }
     }
-    for done in appended {
-        commit(shard, fetcher, done).await;
-    }
+    commits::await_all(shard, fetcher, appended).await;
 }
 
 fn key_of(fetched: &ReplicaFetchedPartition) -> TopicIdPartition {
@@ -280,13 +265,13 @@ fn tiers_of(fetched: &ReplicaFetchedPartition) -> (Option<RemoteTier>, Option<Re
     )
 }
 
-/// Handles one item of a response. Returns its records if they are appended, and their commit has begun.
-async fn handle_partition(
+/// Handles one item of a response. Returns the commit that it needs.
+fn handle_partition(
     shard: &Rc<Shard>,
     fetcher: &Rc<Fetcher>,
     partition: Rc<Partition>,
     fetched: ReplicaFetchedPartition,
-) -> Option<Appended<impl Future<Output = Result<(), DiskFault>> + use<>>> {
+) -> Option<Commit> {
     let (key, (tier, complete_tier)) = (partition.id, tiers_of(&fetched));
     if !fetched.records.is_empty() {
         partition.mark_used();
@@ -334,8 +319,12 @@ async fn handle_partition(
             return append(shard, fetcher, partition, epoch, records, watermarks);
         }
         Some(FollowerAction::Commit) => {
-            let commit = partition.log.commit(partition.log.end_offset());
-            await_commit(shard, fetcher, &partition, commit, |_| ()).await;
+            return Some(Commit {
+                partition,
+                follower_number: fetcher.number_of(&key),
+                watermarks: None,
+                size: ResponseSize::default(),
+            });
         }
         Some(FollowerAction::StartAtTieredEnd) => {
             let log_start = result.log_start;
@@ -414,19 +403,9 @@ fn spawn_repair(
                 },
             ) => {
                 let watermarks = (high_watermark, log_start);
-                if let Some(appended) = append(&shard, &fetcher, partition, epoch, (records, 0), watermarks) {
-                    // The fetcher's own task goes on meanwhile, so the partition may get a later follower.
-                    let result = appended.commit.await;
-                    if result.is_ok() {
-                        appended
-                            .partition
-                            .follow_watermarks(epoch, high_watermark, log_start);
-                    }
-                    if fetcher.number_of(&key) == number {
-                        committed(&shard, &fetcher, &key, &appended.partition, result);
-                    } else {
-                        appended.partition.advance();
-                    }
+                if let Some(commit) = append(&shard, &fetcher, partition, epoch, (records, 0), watermarks) {
+                    let (commit, end) = commit.begin();
+                    commit.end(&shard, &fetcher, end.await);
                 }
             }
             (Ok(()), _) => fetcher.with(&key, |follower| follower.handle_log(&partition.log)),
@@ -518,7 +497,7 @@ fn to_fetched(
     }
 }
 
-/// Appends the records of a response, and starts their commit. `None` after an error, which pauses the follower.
+/// Appends the records of a response. `None` after an error, which pauses the follower.
 fn append(
     shard: &Shard,
     fetcher: &Fetcher,
@@ -526,7 +505,7 @@ fn append(
     epoch: LeaderEpoch,
     (records, growth_bytes): (BytesMut, u32),
     (high_watermark, log_start): (Offset, Offset),
-) -> Option<Appended<impl Future<Output = Result<(), DiskFault>> + use<>>> {
+) -> Option<Commit> {
     let (key, bytes) = (partition.id, records.len());
     let is_backlog = fetcher.purpose == Purpose::CatchUp
         && bytes as u64 >= thresholds::pick(BACKLOG_BYTES_MIN, BACKLOG_BYTES_MIN_SIMULATED);
@@ -538,8 +517,8 @@ fn append(
         partition.log.set_journal_bypassed(false);
     }
     match &appended {
-        Ok(_) if bytes > 0 => fetcher.set_doubt(&key, false),
-        Ok(_) => {}
+        Ok(()) if bytes > 0 => fetcher.set_doubt(&key, false),
+        Ok(()) => {}
         Err(
             ReplicateError::Gap { .. }
             | ReplicateError::Overlap { .. }
@@ -558,12 +537,10 @@ fn append(
         Err(ReplicateError::Append(FollowerAppendError::Append(_))) => {}
     }
     match appended {
-        Ok(end) => Some(Appended {
+        Ok(()) => Some(Commit {
             size: ResponseSize { bytes, growth_bytes },
-            epoch,
-            high_watermark,
-            log_start,
-            commit: partition.log.commit(end),
+            follower_number: fetcher.number_of(&key),
+            watermarks: Some((epoch, high_watermark, log_start)),
             partition,
         }),
         Err(error) => {
@@ -588,13 +565,13 @@ enum ReplicateError {
     Overlap { found: Offset },
 }
 
-/// Appends whole batches. Returns the new end of the log, which must be committed next.
+/// Appends whole batches.
 fn append_batches(
     fetcher: &Fetcher,
     partition: &Partition,
     epoch: LeaderEpoch,
     mut records: BytesMut,
-) -> Result<Offset, ReplicateError> {
+) -> Result<(), ReplicateError> {
     while !records.is_empty() {
         let (batch, rest) = Batch::split_first(&records).map_err(FollowerAppendError::from)?;
         let (size_bytes, found, end) = (
@@ -619,84 +596,5 @@ fn append_batches(
             None => break, // the replica follows another leader now
         };
     }
-    Ok(partition.log.end_offset())
-}
-
-async fn commit<C>(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, done: Appended<C>)
-where
-    C: Future<Output = Result<(), DiskFault>>,
-{
-    let Appended {
-        partition,
-        epoch,
-        high_watermark,
-        log_start,
-        size,
-        commit,
-    } = done;
-    let follow = move |partition: &Partition| partition.follow_watermarks(epoch, high_watermark, log_start);
-    await_commit(shard, fetcher, &partition, commit, follow).await;
-    follower_throttle::charge(shard, fetcher, &partition, size, high_watermark);
-}
-
-/// Waits for a commit, and calls `on_disk` if it succeeds. On a full disk a task of its own waits instead, and the partition
-/// is not fetched meanwhile. So the partitions in other directories continue. The records that wait are bounded, because a
-/// full directory accepts no more.
-async fn await_commit(
-    shard: &Rc<Shard>,
-    fetcher: &Rc<Fetcher>,
-    partition: &Rc<Partition>,
-    commit: impl Future<Output = Result<(), DiskFault>>,
-    on_disk: impl FnOnce(&Partition) + 'static,
-) {
-    let key = partition.id;
-    let number = fetcher.number_of(&key);
-    let commit = pin!(commit);
-    if let Some(result) = room::await_unless_full(shard, partition, commit).await {
-        if result.is_ok() {
-            on_disk(partition);
-        }
-        return committed(shard, fetcher, &key, partition, result);
-    }
-    let commit = partition.log.commit(partition.log.end_offset());
-    let (shard, fetcher, partition) = (shard.clone(), fetcher.clone(), partition.clone());
-    fetcher.work_begins();
-    fetcher.mark_changed(&key);
-    reactor::spawn(async move {
-        let result = commit.await;
-        if result.is_ok() {
-            on_disk(&partition);
-        }
-        if fetcher.number_of(&key) == number {
-            committed(&shard, &fetcher, &key, &partition, result);
-        } else {
-            partition.advance();
-        }
-        fetcher.work_ends();
-        fetcher.wake.notify_one();
-    })
-    .detach();
-}
-
-/// Handles the end of a commit: the records are on disk, or the disk has failed.
-fn committed(
-    shard: &Rc<Shard>,
-    fetcher: &Rc<Fetcher>,
-    key: &TopicIdPartition,
-    partition: &Rc<Partition>,
-    result: Result<(), DiskFault>,
-) {
-    match result {
-        Ok(()) => {
-            // the replica may be the leader by now
-            partition.advance();
-            fetcher.with(key, |follower| follower.handle_log(&partition.log));
-            sync_and_report(shard, fetcher, partition);
-        }
-        Err(fault) => {
-            tracing::error!(topic = %partition.topic, partition = key.partition.0, %fault, "cannot commit replicated records");
-            shard.disk_failed(partition);
-            fetcher.with(key, |follower| follower.handle_failed(reactor::now()));
-        }
-    }
+    Ok(())
 }

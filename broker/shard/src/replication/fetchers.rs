@@ -11,6 +11,7 @@ use reactor::Instant;
 use reactor::sync::Notify;
 use types::{BrokerId, LeaderEpoch, Offset, TopicIdPartition};
 
+use super::commits::Commits;
 use super::followed_partitions::{Position, doubting};
 use super::leader_session::Purpose;
 use super::throttles::Turns;
@@ -185,11 +186,12 @@ pub struct Fetcher {
     forgotten: RefCell<Vec<TopicIdPartition>>,
     paused: RefCell<Vec<TopicIdPartition>>,
     pub(super) turns: Turns,
+    pub(super) commits: Commits,
     /// See [`Fetchers::hand_over`].
     leaving: RefCell<BTreeSet<TopicIdPartition>>,
     /// Number of partitions in the leader's fetch session.
     session_count: Cell<usize>,
-    /// Number of logs that other tasks truncate or commit.
+    /// Number of logs that other tasks open or truncate.
     working: Cell<usize>,
     pub(super) wake: Notify,
     pub(super) link: Cell<LinkState>,
@@ -230,6 +232,7 @@ impl Fetcher {
             forgotten: RefCell::default(),
             paused: RefCell::default(),
             turns: Turns::default(),
+            commits: Commits::default(),
             leaving: RefCell::default(),
             session_count: Cell::new(0),
             working: Cell::new(0),

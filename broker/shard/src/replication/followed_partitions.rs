@@ -19,10 +19,9 @@ use types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, Timestamp, To
 use super::leader_session::REPAIR_SUFFIX;
 use super::leader_throttle::ThrottledRead;
 use super::leader_transfer::{self, FormerLeader};
-use super::signal::Signal;
 use super::throttles::Turns;
 use crate::fetch::read::PartitionRead;
-use crate::partition::{Follower, Partition, RemoteTier};
+use crate::partition::{Follower, Partition, RemoteTier, Signal};
 use crate::shard::Shard;
 
 /// Identifies a fetcher: one connection of a follower's process.
@@ -30,6 +29,15 @@ use crate::shard::Shard;
 pub struct FetcherName {
     pub replica: i32,
     pub client: String,
+}
+
+/// Tells the shard with a follower's connection which shards it must ask.
+#[derive(Default)]
+pub struct FollowerSignals {
+    /// The shards with news that the follower should get at once.
+    pub ready: Signal,
+    /// The shards with new watermarks. No fetch waits for them.
+    pub watermarks: Signal,
 }
 
 /// A follower's position in a partition, as in its fetch.
@@ -90,7 +98,7 @@ pub struct FollowedPartitions {
     replica: BrokerId,
     broker_epoch: BrokerEpoch,
     shard: usize,
-    signal: Arc<Signal>,
+    signals: Arc<FollowerSignals>,
     /// Logs keep records in memory for the follower while this exists.
     presence: Arc<()>,
     followed: RefCell<HashMap<TopicIdPartition, Followed>>,
@@ -131,8 +139,8 @@ pub enum WatermarkPolicy {
 /// Watermarks in one response. A guess: 64 KiB of them.
 const WATERMARKS_MAX: usize = 1024;
 
-/// Fetchers that one shard serves. A guess: 256 brokers with 16 shards each.
-const FOLLOWERS_MAX: usize = 4096;
+/// Fetchers that one shard serves. A guess: 256 brokers with 128 shards, and two connections for each.
+const FOLLOWERS_MAX: usize = 65_536;
 
 pub type Answers = Vec<(TopicIdPartition, PartitionRead, Option<RemoteTier>)>;
 
@@ -162,7 +170,7 @@ impl Followers {
         name: &FetcherName,
         session_id: i32,
         broker_epoch: i64,
-        signal: Arc<Signal>,
+        signals: Arc<FollowerSignals>,
         sends_watermarks_at_once: bool,
     ) {
         let followed = Rc::new(FollowedPartitions {
@@ -170,7 +178,7 @@ impl Followers {
             replica: BrokerId(name.replica),
             broker_epoch: BrokerEpoch(broker_epoch),
             shard,
-            signal,
+            signals,
             followed: RefCell::default(),
             ready: RefCell::default(),
             new_watermarks: RefCell::default(),
@@ -188,11 +196,11 @@ impl Followers {
             && let Some(any) = fetchers.keys().find(|known| *known != name).cloned()
             && let Some(evicted) = fetchers.remove(&any)
         {
-            evicted.is_closed.set(true); // its follower gets an error, and begins another session
+            evicted.close();
         }
         let before = fetchers.insert(name.clone(), followed);
         if let Some(before) = before {
-            before.is_closed.set(true);
+            before.close();
         }
     }
 
@@ -224,6 +232,23 @@ impl Followers {
 }
 
 impl FollowedPartitions {
+    /// The follower's next fetch gets an error, and it begins another session.
+    fn close(&self) {
+        self.is_closed.set(true);
+        self.wake_fetch();
+    }
+
+    fn wake_fetch(&self) {
+        self.signals.ready.raise(self.shard, Signal::URGENT);
+    }
+
+    fn announce_watermarks(&self) {
+        match self.sends_watermarks_at_once {
+            true => self.wake_fetch(),
+            false => _ = self.signals.watermarks.raise(self.shard, 0),
+        }
+    }
+
     fn attach(self: &Rc<FollowedPartitions>, key: &TopicIdPartition, partition: &Partition) {
         let position = self.followed.borrow().get(key).map(|followed| followed.position);
         if let Some(position) = position {
@@ -372,7 +397,7 @@ impl FollowedPartitions {
         max_bytes: u32,
         watermarks: WatermarkPolicy,
     ) -> Answers {
-        self.signal.take(self.shard);
+        self.signals.ready.clear(self.shard);
         let mut answers = Vec::new();
         let mut left = max_bytes;
         let mut rounds = self.ready.borrow().len();
@@ -403,10 +428,13 @@ impl FollowedPartitions {
             }
         }
         if !self.ready.borrow().is_empty() {
-            self.signal.raise(self.shard);
+            self.wake_fetch();
         }
         if watermarks == WatermarkPolicy::Always || self.sends_watermarks_at_once || !answers.is_empty() {
             self.add_watermarks(shard, &mut answers);
+            if !self.new_watermarks.borrow().is_empty() {
+                self.announce_watermarks();
+            }
         }
         answers
     }
@@ -694,7 +722,9 @@ impl Follower for FollowedPartitions {
         {
             followed.is_ready = true;
             self.ready.borrow_mut().push_back(*key);
-            self.signal.raise(self.shard);
+            if self.ready.borrow().len() == 1 {
+                self.wake_fetch();
+            }
         }
     }
 
@@ -704,8 +734,8 @@ impl Follower for FollowedPartitions {
         {
             followed.has_new_watermarks = true;
             self.new_watermarks.borrow_mut().push_back(*key);
-            if self.sends_watermarks_at_once {
-                self.signal.raise(self.shard);
+            if self.new_watermarks.borrow().len() == 1 {
+                self.announce_watermarks();
             }
         }
     }

@@ -10,14 +10,14 @@ use crate::partition::Partition;
 use crate::shard::Shard;
 
 /// The size of the records in a response for one partition.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub(super) struct ResponseSize {
     pub(super) bytes: usize,
     /// See [`net::fetch::ReplicaFetchedPartition::growth_bytes`].
     pub(super) growth_bytes: u32,
 }
 
-/// Call it after the records are on disk. `high_watermark` is that of the response.
+/// Call it after the records are on disk, or their commit is late. `high_watermark` is that of the response.
 #[inline]
 pub(super) fn charge(
     shard: &Rc<Shard>,

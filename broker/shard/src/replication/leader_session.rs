@@ -88,7 +88,11 @@ impl LeaderLink {
             .inter_broker_endpoint(leader)
             .ok_or(FetchError::NoAddress)?;
         let answer_bytes_max = rules.fetch_response_max_bytes as usize + ANSWER_BYTES_EXTRA;
-        let link = Link::connect(endpoint, &shard.node.connector, answer_bytes_max).await?;
+        let connector = shard
+            .node
+            .connector
+            .to_shard(shard.id().0, shard.router.shard_count());
+        let link = Link::connect(endpoint, &connector, answer_bytes_max).await?;
         let suffix = match purpose {
             Purpose::Replication => "",
             Purpose::CatchUp => "-catch-up",

@@ -11,6 +11,8 @@
 //! it. An idle partition costs one map entry on each side, and no work per fetch.
 
 mod bootstrap;
+mod commit_times;
+mod commits;
 pub mod damage;
 mod damage_repair;
 mod destination;
@@ -37,7 +39,6 @@ mod room;
 mod saved_records;
 mod serve;
 mod session;
-mod signal;
 mod throttles;
 
 pub use destination::Destination;

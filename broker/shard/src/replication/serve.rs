@@ -1,5 +1,6 @@
 //! Fetch requests of followers, on the leader's side.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -74,22 +75,21 @@ async fn fetch(
         session: &session,
         max_bytes,
     };
-    let mut answers = ask.fetch(split(shard, &request)).await?;
-    let mut has_timed_out = false;
+    let mut answers = ask.all(split(shard, &request), Stage::Arrived).await?;
     while answers.is_empty() {
-        if has_timed_out || session.is_superseded(epoch) {
-            answers = ask.collect(WatermarkPolicy::Always).await?;
-            break;
-        }
-        let armed = session.signal.arm();
-        if session.signal.is_raised() {
-            answers = ask.collect(WatermarkPolicy::WithRecords).await?;
-            continue;
-        }
         let now = reactor::now();
         deadline = deadline.min(now + session.wait_max(now, max_wait));
         let left = deadline.saturating_since(now);
-        has_timed_out = left.is_zero() || reactor::timeout(left, armed).await.is_err();
+        let may_wait = !left.is_zero() && !session.is_superseded(epoch);
+        if !may_wait
+            || reactor::timeout(left, session.signals.ready.wait())
+                .await
+                .is_err()
+        {
+            answers = ask.all(Parts::new(), Stage::TimedOut).await?;
+            break;
+        }
+        answers = ask.all(Parts::new(), Stage::Woken).await?;
     }
     Ok(respond(session.id, answers))
 }
@@ -102,22 +102,31 @@ async fn begin(shard: &Rc<Shard>, name: FetcherName, broker_epoch: i64) -> Resul
     let sessions = &shard.replication.sessions;
     let own_shard = (shard.id().0, shard.router.shard_count());
     let session = sessions.begin(reactor::now(), name, reactor::random_u64(), own_shard);
-    let (name, id, signal) = (session.name.clone(), session.id, session.signal.clone());
+    let (name, id, signals) = (session.name.clone(), session.id, session.signals.clone());
     let begun = shard.everywhere(move |shard: Rc<Shard>| async move {
         let own = shard.id().0;
         let sends_watermarks_at_once = shard.node.config.replication.is_rack_aware;
         let followers = &shard.replication.followers;
-        followers.begin(own, &name, id, broker_epoch, signal, sends_watermarks_at_once);
+        followers.begin(own, &name, id, broker_epoch, signals, sends_watermarks_at_once);
     });
     begun.await.map_err(|_| ErrorCode::UnknownServerError)?;
     Ok(session)
 }
 
+/// The shards to ask, with their parts of a fetch.
+type Parts = BTreeMap<usize, Changes>;
+
+/// How far a fetch has come.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    Arrived,
+    Woken,
+    TimedOut,
+}
+
 /// Splits the request by the shard that owns the partitions.
-fn split(shard: &Shard, request: &FetchRequest) -> Vec<Changes> {
-    let mut changes: Vec<Changes> = (0..shard.router.shard_count())
-        .map(|_| Changes::default())
-        .collect();
+fn split(shard: &Shard, request: &FetchRequest) -> Parts {
+    let mut parts = Parts::new();
     for topic in &request.topics {
         for partition in &topic.partitions {
             let key = TopicIdPartition::new(topic.topic_id, PartitionId(partition.index));
@@ -128,16 +137,20 @@ fn split(shard: &Shard, request: &FetchRequest) -> Vec<Changes> {
                 log_start: partition.log_start_offset,
                 max_bytes: partition.partition_max_bytes,
             };
-            changes[shard.owner(&key).0].named.push((key, position));
+            parts
+                .entry(shard.owner(&key).0)
+                .or_default()
+                .named
+                .push((key, position));
         }
     }
     for topic in &request.forgotten_topics {
         for index in &topic.partitions {
             let key = TopicIdPartition::new(topic.topic_id, PartitionId(*index));
-            changes[shard.owner(&key).0].forgotten.push(key);
+            parts.entry(shard.owner(&key).0).or_default().forgotten.push(key);
         }
     }
-    changes
+    parts
 }
 
 struct Ask<'a> {
@@ -147,30 +160,17 @@ struct Ask<'a> {
 }
 
 impl Ask<'_> {
-    /// Sends each shard its part of the fetch, and collects their data. A shard without a part is asked only
-    /// if it has data.
-    async fn fetch(&self, changes: Vec<Changes>) -> Result<Answers, ErrorCode> {
-        let mut asked: Vec<_> = changes.into_iter().enumerate().collect();
-        asked.retain(|(index, changes)| {
-            let says_nothing = changes.named.is_empty() && changes.forgotten.is_empty();
-            !says_nothing || self.session.signal.is_raised_by(*index)
-        });
-        let max_bytes = self.share_of(asked.len());
-        let asked = asked
+    /// Sends each shard its part, and collects their answers. A shard without a part is asked only if it has news.
+    async fn all(&self, mut parts: Parts, stage: Stage) -> Result<Answers, ErrorCode> {
+        let mut add = |index| _ = parts.entry(index).or_default();
+        self.session.signals.ready.take(1, &mut add);
+        if stage == Stage::TimedOut {
+            self.session.signals.watermarks.take(0, add);
+        }
+        let max_bytes = self.share_of(parts.len());
+        let asked = parts
             .into_iter()
-            .map(|(index, changes)| self.ask(index, Some(changes), max_bytes, WatermarkPolicy::WithRecords));
-        join(join_all(asked).await)
-    }
-
-    async fn collect(&self, watermarks: WatermarkPolicy) -> Result<Answers, ErrorCode> {
-        let mut asked: Vec<_> = (0..self.shard.router.shard_count()).collect();
-        asked.retain(|index| {
-            watermarks == WatermarkPolicy::Always || self.session.signal.is_raised_by(*index)
-        });
-        let max_bytes = self.share_of(asked.len());
-        let asked = asked
-            .into_iter()
-            .map(|index| self.ask(index, None, max_bytes, watermarks));
+            .map(|(index, changes)| self.ask(index, changes, max_bytes, stage));
         join(join_all(asked).await)
     }
 
@@ -183,9 +183,9 @@ impl Ask<'_> {
     fn ask(
         &self,
         index: usize,
-        changes: Option<Changes>,
+        changes: Changes,
         max_bytes: u32,
-        watermarks: WatermarkPolicy,
+        stage: Stage,
     ) -> impl Future<Output = Result<Answers, ErrorCode>> + use<> {
         let (name, id): (Arc<FetcherName>, i32) = (self.session.name.clone(), self.session.id);
         let asked = self.shard.on(ShardId(index), move |shard: Rc<Shard>| async move {
@@ -194,9 +194,10 @@ impl Ask<'_> {
                 .followers
                 .get(&name, id)
                 .ok_or(ErrorCode::FetchSessionIdNotFound)?;
-            Ok(match changes {
-                Some(changes) => followed.fetch(&shard, changes, max_bytes),
-                None => followed.collect(&shard, max_bytes, watermarks),
+            Ok(match stage {
+                Stage::Arrived => followed.fetch(&shard, changes, max_bytes),
+                Stage::Woken => followed.collect(&shard, max_bytes, WatermarkPolicy::WithRecords),
+                Stage::TimedOut => followed.collect(&shard, max_bytes, WatermarkPolicy::Always),
             })
         });
         async move { asked.await.unwrap_or(Err(ErrorCode::UnknownServerError)) }

@@ -10,8 +10,7 @@ use std::time::Duration;
 use reactor::Instant;
 use types::ErrorCode;
 
-use super::followed_partitions::FetcherName;
-use super::signal::Signal;
+use super::followed_partitions::{FetcherName, FollowerSignals};
 
 /// Sessions of one shard. Each shard of every other broker uses one. Beyond this number, the one unused for
 /// longest is removed.
@@ -20,7 +19,7 @@ const SESSIONS_MAX: usize = 1024;
 pub struct Session {
     pub id: i32,
     pub name: Arc<FetcherName>,
-    pub signal: Arc<Signal>,
+    pub signals: Arc<FollowerSignals>,
     /// The epoch expected in the next fetch.
     next_epoch: Cell<i32>,
     used: Cell<Instant>,
@@ -67,12 +66,6 @@ fn session_id(random: u64, (shard, shard_count): (usize, usize)) -> i32 {
     rounds.clamp(1, i32::MAX / count - 1) * count + shard as i32 % count
 }
 
-/// Whether the session is on the follower's own shard number. Valid if both brokers have the same number of
-/// shards.
-pub fn is_on_shard(session_id: i32, (shard, shard_count): (usize, usize)) -> bool {
-    session_id as usize % shard_count.max(1) == shard
-}
-
 #[derive(Default)]
 pub struct FollowerSessions {
     sessions: RefCell<HashMap<i32, Rc<Session>>>,
@@ -83,8 +76,7 @@ pub struct FollowerSessions {
 
 impl FollowerSessions {
     /// Begins a session, which ends the fetcher's previous one. `own_shard` is this shard's number and the shard
-    /// count. The session id encodes the shard. So a follower with the same shard count can see whether its
-    /// connection reached the shard that owns the same partitions as its own.
+    /// count. The session id encodes the shard, because followers of 0.5.0 connect again until they reach their own.
     pub fn begin(
         &self,
         now: Instant,
@@ -108,7 +100,7 @@ impl FollowerSessions {
         let session = Rc::new(Session {
             id,
             name: Arc::new(name),
-            signal: Arc::default(),
+            signals: Arc::default(),
             next_epoch: Cell::new(1),
             used: Cell::new(now),
             leadership_gained: Cell::new(leadership_gained),
@@ -128,7 +120,7 @@ impl FollowerSessions {
         for session in self.sessions.borrow().values() {
             if followers.contains(&session.name.replica) {
                 session.leadership_gained.set(Some(now));
-                session.signal.fire();
+                session.signals.ready.interrupt();
             }
         }
     }
@@ -151,7 +143,7 @@ impl FollowerSessions {
         }
         session.next_epoch.set(next(epoch));
         session.used.set(now);
-        session.signal.fire();
+        session.signals.ready.interrupt();
         Ok(session.clone())
     }
 }
@@ -215,10 +207,8 @@ mod tests {
         for random in [0, 1, 77, u64::MAX, 0x7fff_ffff] {
             for shard in 0..4 {
                 let id = session_id(random, (shard, 4));
-                assert!(id > 0 && is_on_shard(id, (shard, 4)), "{id}");
-                assert!(!is_on_shard(id, ((shard + 1) % 4, 4)));
+                assert!(id > 0 && id as usize % 4 == shard, "{id}");
             }
-            assert!(is_on_shard(session_id(random, (0, 1)), (0, 1)));
         }
     }
 }

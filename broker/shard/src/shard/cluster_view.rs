@@ -1,6 +1,6 @@
 //! The newest cluster image of a shard, and the broker addresses that its clients get.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
 use metadata::image::{ClusterImage, Delta};
@@ -27,6 +27,7 @@ pub struct ClusterView {
     /// The shard's own shallow copy. Each request changes the reference count, whose cache line must stay on one core.
     image: RefCell<Arc<ClusterImage>>,
     recently_fenced: RecentlyFenced,
+    placement_version: Cell<u64>,
 }
 
 impl ClusterView {
@@ -35,6 +36,7 @@ impl ClusterView {
             node,
             image: RefCell::new(Arc::new(ClusterImage::clone(&image))),
             recently_fenced: RecentlyFenced::default(),
+            placement_version: Cell::new(0),
         }
     }
 
@@ -42,11 +44,23 @@ impl ClusterView {
         self.image.borrow().clone()
     }
 
+    /// Counts the images that have changed a broker, or changed or deleted a partition.
+    pub fn placement_version(&self) -> u64 {
+        self.placement_version.get()
+    }
+
     /// Replaces the image and returns the previous one. `delta` holds the changes between them.
     pub(super) fn set_image(&self, image: Arc<ClusterImage>, delta: &Delta) -> Arc<ClusterImage> {
         let before = self.image.replace(Arc::new(ClusterImage::clone(&image)));
         self.recently_fenced
             .update(reactor::now(), &before, &image, delta);
+        let has_changed = delta
+            .topics
+            .values()
+            .any(|topic| !topic.partitions_changed.is_empty());
+        if has_changed || !delta.topics_deleted.is_empty() || !delta.brokers.is_empty() {
+            self.placement_version.update(|version| version + 1);
+        }
         before
     }
 

@@ -103,7 +103,10 @@ impl Shard {
         self: &Rc<Shard>,
         key: &TopicIdPartition,
     ) -> Result<Rc<Partition>, ErrorCode> {
-        let partition = self.partition(key).await?;
+        let partition = match self.partition_now(key) {
+            Some(partition) => partition,
+            None => self.partition(key).await?,
+        };
         // Timeline otherwise: a consumer asks a log that lacks uploaded records, gets OFFSET_OUT_OF_RANGE, and resets its position.
         let is_recovering = || {
             let image = self.image();

@@ -9,7 +9,7 @@
 //! requests in flight bound that queue. The byte budget and the per-connection limits of `net::connection`
 //! bound the requests.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::future::Future;
 use std::pin::Pin;
@@ -45,6 +45,7 @@ pub struct Router {
     own: ShardId,
     lanes: Vec<Option<RefCell<Lane>>>,
     overflowed: Notify,
+    call_count: Cell<u64>,
 }
 
 struct Lane {
@@ -65,6 +66,7 @@ impl Router {
             own,
             lanes: mailboxes.into_iter().map(|mailbox| mailbox.map(lane)).collect(),
             overflowed: Notify::new(),
+            call_count: Cell::new(0),
         }
     }
 
@@ -74,6 +76,11 @@ impl Router {
 
     pub fn shard_count(&self) -> usize {
         self.lanes.len()
+    }
+
+    /// Tasks that were sent so far. Exported as a metric.
+    pub fn call_count(&self) -> u64 {
+        self.call_count.get()
     }
 
     /// Tasks that wait at this sender for room in a mailbox. Exported as a metric.
@@ -126,6 +133,7 @@ impl Router {
             debug_assert!(false, "no mailbox from {:?} to {to:?}", self.own);
             return;
         };
+        self.call_count.set(self.call_count.get() + 1);
         let mut lane = lane.borrow_mut();
         lane.overflow.push_back(task);
         lane.flush();

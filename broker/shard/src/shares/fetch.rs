@@ -62,15 +62,13 @@ pub async fn read(
     loop {
         let left = deadline.saturating_since(reactor::now());
         let may_wait = fetch.min_bytes > 0 && !left.is_zero();
-        let (waiter, woken) = FetchWaiter::new(1);
-        let reads = read_once(shard, keys, fetch, may_wait.then(|| waiter.clone())).await?;
+        let (waiter, woken) = FetchWaiter::once();
+        let reads = read_once(shard, keys, fetch, may_wait.then_some(waiter)).await?;
         let has_news = |read: &ShareRead| !read.code.is_ok() || !read.acquired.is_empty();
         if !may_wait || reads.iter().any(has_news) {
             return Ok(reads);
         }
         let _woken_or_late = reactor::timeout(left, woken).await;
-        // Without it, a fetch that no partition remembers would not wait.
-        drop(waiter);
     }
 }
 

@@ -499,14 +499,14 @@ mod tests {
                 let key = share_key(&"group".into(), &partition);
                 let rules = InFlight::new(&Progress::new(0, 0, 0), limits);
                 let share = SharePartition::new(key.clone(), (0, 0), rules, Rc::default());
-                let (waiter, woken) = FetchWaiter::new(1);
+                let (waiter, woken) = FetchWaiter::once();
                 share.watch(waiter);
                 shares.known.borrow_mut().insert(key, Rc::new(share));
                 woken
             });
             shares.leave(&partitions[0]);
             let [moved, _kept] = waiting;
-            assert_eq!(moved.await, Ok(()));
+            assert!(futures_util::FutureExt::now_or_never(moved).is_some());
             assert_eq!(shares.known.borrow().len(), 1);
         })
         .unwrap();

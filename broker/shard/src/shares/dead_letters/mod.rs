@@ -94,7 +94,7 @@ pub(super) async fn write(
     let reader = ReaderId::of(&presence);
     loop {
         let topic = led_topic(shard, key, leader_epoch)?;
-        let (waiter, downloaded) = FetchWaiter::new(1);
+        let (waiter, downloaded) = FetchWaiter::once();
         match write_once(shard, key, &topic, letters, &reader, &waiter).await {
             Ok(count) => {
                 shard.metrics.dead_letters.written(count);

@@ -1,0 +1,146 @@
+//! Waits until the records of a response are on a follower's disk. See [`super::commit_times`] for those that take long.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::rc::Rc;
+use std::time::Duration;
+
+use engine::log::DiskFault;
+use futures_util::future::poll_immediate;
+use node::log_dirs::DirIndex;
+use reactor::Instant;
+use types::{LeaderEpoch, Offset};
+
+use super::commit_times::CommitTimes;
+use super::fetchers::Fetcher;
+use super::follower_throttle::{self, ResponseSize};
+use super::log_start::sync_and_report;
+use super::room;
+use crate::partition::Partition;
+use crate::shard::Shard;
+
+/// The commits of one fetcher.
+#[derive(Default)]
+pub(super) struct Commits {
+    times: RefCell<CommitTimes>,
+    /// The number of late commits, by their start and their directory.
+    late: RefCell<BTreeMap<(Instant, DirIndex), usize>>,
+    late_bytes: Cell<usize>,
+}
+
+impl Commits {
+    /// The longest wait of the next fetch, if a commit is late.
+    pub(super) fn fetch_wait(&self, now: Instant) -> Option<Duration> {
+        let (began, dir) = *self.late.borrow().last_key_value()?.0;
+        Some(self.times.borrow().fetch_wait(dir, now.saturating_since(began)))
+    }
+}
+
+/// The commit of one partition. The partition is not fetched until it has ended.
+pub(super) struct Commit {
+    pub(super) partition: Rc<Partition>,
+    /// See [`Fetcher::number_of`].
+    pub(super) follower_number: Option<u64>,
+    /// The leader's epoch, high watermark and log start offset, which apply afterwards.
+    pub(super) watermarks: Option<(LeaderEpoch, Offset, Offset)>,
+    pub(super) size: ResponseSize,
+}
+
+/// A commit that has begun, and the future of its end.
+pub(super) type Begun<F> = (Commit, F);
+
+/// Returns when each commit has ended or is late.
+pub(super) async fn await_all(
+    shard: &Rc<Shard>,
+    fetcher: &Rc<Fetcher>,
+    mut commits: Vec<Begun<impl Future<Output = Result<(), DiskFault>>>>,
+) {
+    let (began, times) = (reactor::now(), &fetcher.commits.times);
+    // A commit that is awaited after a slower one would not show its time.
+    commits.sort_by_key(|(commit, _)| times.borrow().mean(commit.partition.dir()));
+    for (commit, end) in commits {
+        let (partition, mut end) = (commit.partition.clone(), pin!(end));
+        let mut result = poll_immediate(end.as_mut()).await;
+        if result.is_none() {
+            // The records of late commits stay in memory. A full directory needs no such bound, because it accepts no more.
+            let bytes_max = shard.node.config.replication.fetch_response_max_bytes as usize;
+            result = if fetcher.may_delay_producers() && fetcher.commits.late_bytes.get() < bytes_max {
+                let deadline = began + times.borrow().late_after(partition.dir());
+                reactor::timeout(deadline.saturating_since(reactor::now()), end)
+                    .await
+                    .ok()
+            } else {
+                room::await_unless_full(shard, &partition, end).await
+            };
+            if result.is_some() {
+                times
+                    .borrow_mut()
+                    .note(partition.dir(), reactor::now().saturating_since(began));
+            }
+        }
+        let (size, watermarks) = (commit.size, commit.watermarks);
+        match result {
+            Some(result) => commit.end(shard, fetcher, result),
+            None => commit.continue_late(shard.clone(), fetcher.clone(), began),
+        }
+        if let Some((_, high_watermark, _)) = watermarks {
+            follower_throttle::charge(shard, fetcher, &partition, size, high_watermark);
+        }
+    }
+}
+
+impl Commit {
+    /// Begins to commit the whole log.
+    pub(super) fn begin(self) -> Begun<impl Future<Output = Result<(), DiskFault>> + use<>> {
+        let end = self.partition.log.commit(self.partition.log.end_offset());
+        (self, end)
+    }
+
+    /// The partition leaves the session meanwhile. Otherwise the leader would send the same records again.
+    fn continue_late(self, shard: Rc<Shard>, fetcher: Rc<Fetcher>, began: Instant) {
+        let (dir, bytes) = (self.partition.dir(), self.size.bytes);
+        fetcher.mark_changed(&self.partition.id);
+        fetcher.commits.late_bytes.update(|sum| sum + bytes);
+        *fetcher.commits.late.borrow_mut().entry((began, dir)).or_default() += 1;
+        let (commit, end) = self.begin();
+        reactor::spawn(async move {
+            commit.end(&shard, &fetcher, end.await);
+            let commits = &fetcher.commits;
+            commits.late_bytes.update(|sum| sum - bytes);
+            let mut late = commits.late.borrow_mut();
+            match late.remove(&(began, dir)) {
+                Some(count @ 2..) => _ = late.insert((began, dir), count - 1),
+                _ => commits
+                    .times
+                    .borrow_mut()
+                    .note(dir, reactor::now().saturating_since(began)),
+            }
+            fetcher.wake.notify_one();
+        })
+        .detach();
+    }
+
+    /// The records are on disk, or the disk has failed.
+    pub(super) fn end(self, shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, result: Result<(), DiskFault>) {
+        let (partition, key) = (&self.partition, &self.partition.id);
+        // A later follower may have a truncation of its own under way, and must not fetch before its end.
+        let is_same_follower = fetcher.number_of(key) == self.follower_number;
+        if let Err(fault) = result {
+            tracing::error!(topic = %partition.topic, partition = key.partition.0, %fault, "cannot commit replicated records");
+            shard.disk_failed(partition);
+            if is_same_follower {
+                fetcher.with(key, |follower| follower.handle_failed(reactor::now()));
+            }
+            return;
+        }
+        if let Some((epoch, high_watermark, log_start)) = self.watermarks {
+            partition.follow_watermarks(epoch, high_watermark, log_start);
+        }
+        partition.advance(); // the replica may be the leader by now
+        if is_same_follower {
+            fetcher.with(key, |follower| follower.handle_log(&partition.log));
+        }
+        sync_and_report(shard, fetcher, partition);
+    }
+}
