@@ -122,3 +122,5 @@ pub const OUTAGE: &str = "only the replicas of a few dead brokers are replaced";
 pub const COOLDOWN: &str = "a moved partition stays during its cooldown";
 /// Each move finishes or is cancelled, each goal is reached, and the balancer then leaves no state and writes nothing.
 pub const ENDS: &str = "the balancer reaches its goals";
+/// Counts and simulated times stay within their limits, whatever the number of shards and the speed of other disks.
+pub const COST: &str = "a request costs what it touches";

@@ -9,6 +9,7 @@ mod access;
 mod balance;
 mod checkpoint;
 mod cluster;
+mod costs;
 mod cut_off;
 mod damage;
 mod faults;
@@ -64,13 +65,14 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 39] = [
+static SCENARIOS: [Entry; 41] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<predecessor::Predecessor>(),
     Entry::of::<lone_coordinator::LoneCoordinator>(),
     Entry::of::<cut_off::CutOff>(),
     Entry::of::<checkpoint::Checkpoint>(),
+    Entry::of::<costs::SlowDirectory>(),
     Entry::of::<same_answers::Clocks>(),
     Entry::of::<same_answers::LastCopy>(),
     Entry::of::<same_answers::Absence>(),
@@ -98,6 +100,7 @@ static SCENARIOS: [Entry; 39] = [
     Entry::of::<tiering::LongOutage>(),
     Entry::of::<tiering::Tiered>(),
     Entry::of::<restore::Restore>(),
+    Entry::of::<costs::ManyShards>(),
     Entry::of::<mirror::Mirror>(),
     Entry::of::<balance::MoveRate>(),
     Entry::of::<balance::Balance>(),

@@ -1,0 +1,78 @@
+//! One of a follower's two log directories is slow.
+
+use std::path::Path;
+use std::time::Duration;
+
+use reactor::sim::seeds::Violation;
+
+use super::at_most;
+use crate::access::TOPIC;
+use crate::cluster::{Cluster, LOG_DIRS};
+use crate::plan::Plan;
+use crate::producer::{Acks, Producer};
+use crate::scenario::Scenario;
+use crate::steps;
+
+/// Far from the time after which a broker counts as impaired.
+const DELAY: Duration = Duration::from_millis(100);
+const WRITES: usize = 41;
+
+/// Two partitions share the follower's connection, and both get records all the time. The one in the other directory keeps its latency.
+pub struct SlowDirectory;
+
+impl Scenario for SlowDirectory {
+    const SEEDS: u64 = 3;
+    const NAME: &'static str = "slow-directory";
+
+    fn plan(_: u64) -> Plan {
+        Plan {
+            log_dirs: 2,
+            ..Plan::quiet(3, 2)
+        }
+    }
+
+    fn live(_: u64, cluster: &mut Cluster) -> Result<(), Violation> {
+        steps::find_controller(cluster)?;
+        steps::make_assigned_topic(cluster, TOPIC, &[[0, 1, 2]; 2])?;
+        steps::check_writes(cluster)?;
+        let mut neighbour = Producer::new(0, Acks::All, Duration::ZERO, steps::access(cluster));
+        let neighbour = cluster.start_client("neighbour", async move {
+            loop {
+                neighbour.write(1, 1).await;
+            }
+        });
+        let usual_us = median_us(cluster, 1, 0)?;
+
+        let disk = cluster.world.disk(cluster.brokers[1].host);
+        let has_neighbour = |dir: &&&str| disk.names(Path::new(dir)).contains(&format!("{TOPIC}-1"));
+        disk.set_directory_delay(
+            Path::new(LOG_DIRS.iter().find(has_neighbour).expect("a directory")),
+            DELAY,
+        );
+        at_most(
+            "µs beside a slow directory",
+            median_us(cluster, 2, 0)?,
+            usual_us * 5 / 4,
+        )?;
+
+        cluster.world.kill(neighbour);
+        let (slow_us, delay_us) = (median_us(cluster, 3, 1)?, DELAY.as_micros() as u64);
+        assert!(slow_us >= delay_us, "producers wait for the slow follower");
+        at_most("µs in the slow directory", slow_us, (delay_us + usual_us) * 5 / 4)
+    }
+}
+
+/// The simulated time of a write with `acks=all`.
+fn median_us(cluster: &mut Cluster, producer: u32, partition: usize) -> Result<u64, Violation> {
+    steps::run(cluster, "the records are written", async move |access| {
+        let mut producer = Producer::new(producer, Acks::All, Duration::ZERO, access);
+        let mut times = [0; WRITES];
+        for time in &mut times {
+            let began = reactor::now();
+            producer.write(partition, 1).await;
+            *time = reactor::now().saturating_since(began).as_micros() as u64;
+        }
+        times.sort_unstable();
+        times[WRITES / 2]
+    })
+}
