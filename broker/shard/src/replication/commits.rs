@@ -1,9 +1,8 @@
 //! Waits until the records of a response are on a follower's disk. See [`super::commit_times`] for those that take long.
 
-use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::cell::RefCell;
 use std::pin::pin;
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use engine::log::DiskFault;
@@ -24,16 +23,40 @@ use crate::shard::Shard;
 #[derive(Default)]
 pub(super) struct Commits {
     times: RefCell<CommitTimes>,
-    /// The number of late commits, by their start and their directory.
-    late: RefCell<BTreeMap<(Instant, DirIndex), usize>>,
-    late_bytes: Cell<usize>,
+    /// The responses with late commits, oldest first. Each commit holds its response.
+    late: RefCell<Vec<Weak<LateResponse>>>,
+}
+
+struct LateResponse {
+    began: Instant,
+    dir: DirIndex,
+    /// The records of one partition may keep the whole response in memory.
+    bytes: usize,
 }
 
 impl Commits {
+    /// The leader has answered a fetch after this time.
+    pub(super) fn note_fetch(&self, took: Duration) {
+        self.times.borrow_mut().note_fetch(took);
+    }
+
     /// The longest wait of the next fetch, if a commit is late.
     pub(super) fn fetch_wait(&self, now: Instant) -> Option<Duration> {
-        let (began, dir) = *self.late.borrow().last_key_value()?.0;
-        Some(self.times.borrow().fetch_wait(dir, now.saturating_since(began)))
+        let newest = self.late.borrow().iter().rev().find_map(Weak::upgrade)?;
+        Some(
+            self.times
+                .borrow()
+                .fetch_wait(newest.dir, now.saturating_since(newest.began)),
+        )
+    }
+
+    fn late_bytes(&self) -> usize {
+        let mut late = self.late.borrow_mut();
+        late.retain(|response| response.strong_count() > 0);
+        late.iter()
+            .filter_map(Weak::upgrade)
+            .map(|response| response.bytes)
+            .sum()
     }
 }
 
@@ -57,15 +80,19 @@ pub(super) async fn await_all(
     mut commits: Vec<Begun<impl Future<Output = Result<(), DiskFault>>>>,
 ) {
     let (began, times) = (reactor::now(), &fetcher.commits.times);
+    // A full directory needs no bound on its late commits, because it accepts no more records.
+    let bytes_max = shard.node.config.replication.fetch_response_max_bytes as usize;
+    let may_be_late = fetcher.commits.late_bytes() < bytes_max
+        && fetcher.may_delay_producers()
+        && fetcher.partition_count() > 1;
+    let (bytes, mut late) = (commits.iter().map(|(commit, _)| commit.size.bytes).sum(), None);
     // A commit that is awaited after a slower one would not show its time.
     commits.sort_by_key(|(commit, _)| times.borrow().mean(commit.partition.dir()));
     for (commit, end) in commits {
         let (partition, mut end) = (commit.partition.clone(), pin!(end));
         let mut result = poll_immediate(end.as_mut()).await;
         if result.is_none() {
-            // The records of late commits stay in memory. A full directory needs no such bound, because it accepts no more.
-            let bytes_max = shard.node.config.replication.fetch_response_max_bytes as usize;
-            result = if fetcher.may_delay_producers() && fetcher.commits.late_bytes.get() < bytes_max {
+            result = if may_be_late {
                 let deadline = began + times.borrow().late_after(partition.dir());
                 reactor::timeout(deadline.saturating_since(reactor::now()), end)
                     .await
@@ -76,18 +103,27 @@ pub(super) async fn await_all(
             if result.is_some() {
                 times
                     .borrow_mut()
-                    .note(partition.dir(), reactor::now().saturating_since(began));
+                    .note_commit(partition.dir(), began, reactor::now());
             }
         }
         let (size, watermarks) = (commit.size, commit.watermarks);
         match result {
             Some(result) => commit.end(shard, fetcher, result),
-            None => commit.continue_late(shard.clone(), fetcher.clone(), began),
+            None => {
+                let dir = partition.dir();
+                let response = late.get_or_insert_with(|| Rc::new(LateResponse { began, dir, bytes }));
+                commit.continue_late(shard.clone(), fetcher.clone(), response.clone());
+            }
         }
         if let Some((_, high_watermark, _)) = watermarks {
             follower_throttle::charge(shard, fetcher, &partition, size, high_watermark);
         }
     }
+    fetcher
+        .commits
+        .late
+        .borrow_mut()
+        .extend(late.as_ref().map(Rc::downgrade));
 }
 
 impl Commit {
@@ -98,23 +134,18 @@ impl Commit {
     }
 
     /// The partition leaves the session meanwhile. Otherwise the leader would send the same records again.
-    fn continue_late(self, shard: Rc<Shard>, fetcher: Rc<Fetcher>, began: Instant) {
-        let (dir, bytes) = (self.partition.dir(), self.size.bytes);
+    fn continue_late(self, shard: Rc<Shard>, fetcher: Rc<Fetcher>, response: Rc<LateResponse>) {
         fetcher.mark_changed(&self.partition.id);
-        fetcher.commits.late_bytes.update(|sum| sum + bytes);
-        *fetcher.commits.late.borrow_mut().entry((began, dir)).or_default() += 1;
-        let (commit, end) = self.begin();
+        let (dir, (commit, end)) = (self.partition.dir(), self.begin());
         reactor::spawn(async move {
             commit.end(&shard, &fetcher, end.await);
-            let commits = &fetcher.commits;
-            commits.late_bytes.update(|sum| sum - bytes);
-            let mut late = commits.late.borrow_mut();
-            match late.remove(&(began, dir)) {
-                Some(count @ 2..) => _ = late.insert((began, dir), count - 1),
-                _ => commits
+            // Only the last one, or a single stall of many partitions would decide the mean.
+            if let Some(response) = Rc::into_inner(response) {
+                fetcher
+                    .commits
                     .times
                     .borrow_mut()
-                    .note(dir, reactor::now().saturating_since(began)),
+                    .note_commit(dir, response.began, reactor::now());
             }
             fetcher.wake.notify_one();
         })

@@ -136,6 +136,9 @@ impl<'a> LeaderSession<'a> {
     async fn begin(shard: &'a Rc<Shard>, fetcher: &'a Rc<Fetcher>) -> Result<LeaderSession<'a>, FetchError> {
         let mut leader = LeaderLink::connect(shard, fetcher.leader, fetcher.purpose).await?;
         leader.open_session().await?;
+        fetcher
+            .commits
+            .note_fetch(reactor::now().saturating_since(leader.sent));
         Ok(LeaderSession {
             shard,
             fetcher,
@@ -211,7 +214,9 @@ impl<'a> LeaderSession<'a> {
         let Some(frame) = event else {
             return Ok(Event::Changed);
         };
-        watch.waited(reactor::now().saturating_since(self.leader.sent));
+        let took = reactor::now().saturating_since(self.leader.sent);
+        self.fetcher.commits.note_fetch(took);
+        watch.waited(took);
         watch.works();
         Ok(Event::Answer(self.leader.accept(in_flight, frame)?))
     }

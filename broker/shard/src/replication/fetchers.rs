@@ -322,6 +322,10 @@ impl Fetcher {
         self.is_stopped.get()
     }
 
+    pub(super) fn partition_count(&self) -> usize {
+        self.entries.borrow().len()
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.entries.borrow().is_empty()
     }
