@@ -99,13 +99,24 @@ fn bound_within(peer: SocketAddr, class: PortClass) -> Option<OwnedFd> {
         SocketAddr::V4(_) => SocketAddr::from(([0_u8; 4], 0)),
         SocketAddr::V6(_) => SocketAddr::from(([0_u8; 16], 0)),
     };
-    for _ in 0..ATTEMPTS_PER_CLASS * class.count {
+    let bound_to = |port| {
         let socket = stream(&peer).ok()?;
-        bind(&socket, any).ok()?;
+        bind(&socket, SocketAddr::new(any.ip(), port)).ok()?;
         // After the bind, so that no other socket has the port. A server may then take it, also during TIME_WAIT.
         set_option(&socket, libc::SOL_SOCKET, libc::SO_REUSEADDR, &ON).ok()?;
-        if class.contains(local_address(&socket).ok()?.port()) {
+        Some(socket)
+    };
+    for _ in 0..ATTEMPTS_PER_CLASS * class.count {
+        let socket = bound_to(0)?;
+        let port = local_address(&socket).ok()?.port();
+        if class.contains(port) {
             return Some(socket);
+        }
+        // If `ip_local_port_range` begins with an odd number, the kernel offers only even ports.
+        if class.contains(port - 1)
+            && let Some(neighbour) = bound_to(port - 1)
+        {
+            return Some(neighbour);
         }
     }
     None
