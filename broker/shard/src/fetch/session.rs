@@ -16,7 +16,7 @@ use super::subscription::Subscription;
 
 /// Kafka's `min.incremental.fetch.session.eviction.ms`. Without it, many new sessions would keep evicting each other.
 const MIN_EVICTION_IDLE: Duration = Duration::from_millis(120_000);
-/// A search that has found nothing to evict is not repeated within this time. Each fetch without room would search otherwise.
+/// The search for idle subscriptions is not repeated within this time. Each fetch without room would search otherwise.
 const SEARCH_PAUSE: Duration = Duration::from_secs(1);
 
 /// Epoch of a fetch without a session.
@@ -52,6 +52,8 @@ pub struct FetchSessions {
     session_count: usize,
     slots: usize,
     bytes: usize,
+    /// The part of `bytes` for connections without a session.
+    sessionless_bytes: usize,
     bytes_max: usize,
     next_search: Instant,
 }
@@ -63,6 +65,7 @@ impl FetchSessions {
             session_count: 0,
             slots,
             bytes: 0,
+            sessionless_bytes: 0,
             bytes_max,
             next_search: Instant::default(),
         }
@@ -99,8 +102,12 @@ impl FetchSessions {
             false => subscription.replace(now, request),
         }
         subscription.refresh(now);
-        let (bytes, is_empty) = (subscription.memory_bytes(), subscription.partition_count() == 0);
-        let has_session = epoch != FINAL_EPOCH && !is_empty && self.make_room(now, bytes, 1);
+        let (bytes, is_empty) = (
+            subscription.memory_bytes() + request.rack_id.len(),
+            subscription.partition_count() == 0,
+        );
+        let has_session =
+            epoch != FINAL_EPOCH && !is_empty && self.make_room(now, |all| all.has_room_for_session(bytes));
         let session_id = match (has_session, is_incremental) {
             (true, true) => request.session_id,
             (true, false) => self.new_id(connection, random()),
@@ -111,7 +118,8 @@ impl FetchSessions {
                 NO_SESSION
             }
         };
-        let is_kept = has_session || !is_empty && self.make_room(now, bytes, 0);
+        let is_kept =
+            has_session || !is_empty && self.make_room(now, |all| all.has_room_without_session(bytes));
         if is_kept {
             let kept = Kept {
                 subscription: None,
@@ -121,7 +129,10 @@ impl FetchSessions {
                 bytes,
             };
             self.kept.insert((connection, session_id), kept);
-            self.session_count += usize::from(has_session);
+            match session_id {
+                NO_SESSION => self.sessionless_bytes += bytes,
+                _ => self.session_count += 1,
+            }
             self.bytes += bytes;
         }
         Ok(Plan {
@@ -153,31 +164,34 @@ impl FetchSessions {
         id
     }
 
-    /// Evicts idle subscriptions, the oldest first, until `bytes` and `slots` more fit. One that a fetch is using stays, because its memory
-    /// would not be freed. Connections without a session leave half of the memory to sessions.
-    fn make_room(&mut self, now: Instant, bytes: usize, slots: usize) -> bool {
-        let bytes_max = if slots > 0 {
-            self.bytes_max
-        } else {
-            self.bytes_max / 2
-        };
-        while self.bytes + bytes > bytes_max || self.session_count + slots > self.slots {
-            if bytes > bytes_max || now < self.next_search {
-                return false;
-            }
+    fn has_room_for_session(&self, bytes: usize) -> bool {
+        self.session_count < self.slots && self.bytes + bytes <= self.bytes_max
+    }
+
+    /// Half of the memory stays for sessions, which also spare their clients work.
+    fn has_room_without_session(&self, bytes: usize) -> bool {
+        self.sessionless_bytes + bytes <= self.bytes_max / 2 && self.bytes + bytes <= self.bytes_max
+    }
+
+    /// If there is no room, evicts all idle subscriptions. One that a fetch is using stays, because its memory would not be freed.
+    fn make_room(&mut self, now: Instant, has_room: impl Fn(&FetchSessions) -> bool) -> bool {
+        if !has_room(self) && now >= self.next_search {
+            self.next_search = now + SEARCH_PAUSE;
             let is_idle = |kept: &Kept| kept.subscription.is_some() && kept.used + MIN_EVICTION_IDLE <= now;
             let idle = self.kept.iter().filter(|(_, kept)| is_idle(kept));
-            match idle.min_by_key(|(_, kept)| kept.used) {
-                Some((key, _)) => drop(self.remove(*key)),
-                None => self.next_search = now + SEARCH_PAUSE,
+            for key in Vec::from_iter(idle.map(|(key, _)| *key)) {
+                self.remove(key);
             }
         }
-        true
+        has_room(self)
     }
 
     fn remove(&mut self, key: Key) -> Option<Box<Subscription>> {
         let kept = self.kept.remove(&key)?;
-        self.session_count -= usize::from(key.1 != NO_SESSION);
+        match key.1 {
+            NO_SESSION => self.sessionless_bytes -= kept.bytes,
+            _ => self.session_count -= 1,
+        }
         self.bytes -= kept.bytes;
         kept.subscription
     }

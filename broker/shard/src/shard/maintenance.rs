@@ -101,11 +101,7 @@ async fn retain(shard: Rc<Shard>) {
             let Some(partition) = shard.partitions.opened(&key) else {
                 continue;
             };
-            let before = partition.log.start_offset();
             retain_partition(&shard, &partition).await;
-            if partition.log.start_offset() != before {
-                partition.wake_waiters();
-            }
             reactor::yield_turn().await;
         }
     }
@@ -118,7 +114,12 @@ pub(super) async fn retain_partition(shard: &Shard, partition: &Partition) {
         let now = Timestamp(reactor::wall_ms());
         // Retention must also run on a disk that takes no more writes: it makes room.
         let _best_effort = partition.log.prepare_retention(now).await;
-        match partition.log.apply_retention(now) {
+        let start = partition.log.start_offset();
+        let retained = partition.log.apply_retention(now);
+        if partition.log.start_offset() != start {
+            partition.wake_waiters();
+        }
+        match retained {
             Ok(retained) if retained.is_pending => {
                 // the next call needs the directory synced; it also reports a fault
                 partition.log.next_sync().await;
