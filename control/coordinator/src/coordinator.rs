@@ -31,6 +31,11 @@ use crate::append_failure::AppendFailure;
 use crate::clock::{MonotonicMs, Now};
 use crate::codec::RecordError;
 
+/// Size of the largest batch that a host accepts, unless `max.message.bytes` is larger. A decision is one batch, so that a crash
+/// leaves all or none of it, and a single record can list all topics or all members of a group. This holds a subscription to
+/// 100,000 topics with its assignment. Followers, loads and compaction of all releases take four times as much.
+pub const APPEND_BYTES_MAX: usize = 16 << 20;
+
 /// See the module's documentation.
 pub trait Coordinator: 'static {
     /// The internal topic whose partitions keep the state.
@@ -165,6 +170,12 @@ pub struct EncodedRecord {
     pub key: Bytes,
     /// `None`: a tombstone.
     pub value: Option<Bytes>,
+}
+
+impl EncodedRecord {
+    pub(crate) fn size_bytes(&self) -> usize {
+        self.key.len() + self.value.as_ref().map_or(0, Bytes::len)
+    }
 }
 
 /// The outcome of a transaction, from its marker.

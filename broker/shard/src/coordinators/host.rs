@@ -17,8 +17,9 @@ use coordinator::{
     Action, AppendFailure, Coordinator, EncodedRecord, Event, MonotonicMs, Now, RequestContext, Ticket,
     Token, TransactionResult,
 };
-use engine::batch::BatchBuilder;
+use engine::batch::{BatchBuilder, BatchError};
 use engine::clock::Clock;
+use engine::log::AppendError;
 use engine::planted::{self, Bug};
 use futures_util::future::{Either, select};
 use metadata::image::{ClusterImage, Delta};
@@ -256,10 +257,9 @@ impl<C: Hosted> Host<C> {
                 let failure = match error {
                     ProduceError::Unavailable(_) | ProduceError::Deposed => AppendFailure::NotLeader,
                     ProduceError::NotEnoughReplicas(_) => AppendFailure::NotEnoughReplicas,
+                    ProduceError::Batch(BatchError::TooLarge { .. })
+                    | ProduceError::Append(AppendError::LargerThanSegment { .. }) => AppendFailure::TooLarge,
                     ProduceError::Disk(_) | ProduceError::Append(_) => AppendFailure::Storage,
-                    ProduceError::Batch(engine::batch::BatchError::TooLarge { .. }) => {
-                        AppendFailure::TooLarge
-                    }
                     _ => AppendFailure::Unknown,
                 };
                 self.coordinator

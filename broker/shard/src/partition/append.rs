@@ -7,7 +7,7 @@ use engine::log::{AppendContext, Appended, FollowerAppendError};
 use engine::replica::Leader;
 use types::{LeaderEpoch, Offset, Timestamp};
 
-use super::batch_rules::{batch_limits, recompression};
+use super::batch_rules::{batch_limits, max_batch_bytes, recompression};
 use super::partition::{Partition, add};
 use super::produce_error::ProduceError;
 
@@ -53,7 +53,7 @@ impl Partition {
             None => batch::validate(&records, &self.limits(&config, now, origin))?,
         };
         if !info.is_control {
-            self.recompress(&mut records, &mut info, &config)?;
+            self.recompress(&mut records, &mut info, &config, origin)?;
         }
         let size = records.len();
         let context = AppendContext {
@@ -150,13 +150,14 @@ impl Partition {
         records: &mut BytesMut,
         info: &mut BatchInfo,
         config: &TopicConfig,
+        origin: Origin,
     ) -> Result<(), ProduceError> {
         let Some(wanted) = recompression(config).filter(|wanted| wanted.codec != info.codec) else {
             return Ok(());
         };
         let (batch, _) = batch::Batch::split_first(records)?;
         *records = batch::recompress(&batch, wanted, self.max_decompressed_bytes)?;
-        let max_bytes = config.max_message_bytes as usize;
+        let max_bytes = max_batch_bytes(config, origin);
         if records.len() > max_bytes {
             return Err(BatchError::TooLarge {
                 size_bytes: records.len(),

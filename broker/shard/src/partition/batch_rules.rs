@@ -30,6 +30,15 @@ pub fn recompression(config: &TopicConfig) -> Option<Compression> {
 /// even if `ringlog.max.decompressed.batch.bytes` is lower.
 const UNPACKED_FACTOR: usize = 4;
 
+/// Size of the largest batch. The limit for producers must not decide how large a group or a transaction can be.
+pub fn max_batch_bytes(config: &TopicConfig, origin: Origin) -> usize {
+    let configured = config.max_message_bytes as usize;
+    match origin {
+        Origin::Client => configured,
+        Origin::Coordinator => configured.max(coordinator::APPEND_BYTES_MAX),
+    }
+}
+
 /// Limits for a batch of this topic.
 pub fn batch_limits(
     config: &TopicConfig,
@@ -37,10 +46,10 @@ pub fn batch_limits(
     origin: Origin,
     max_decompressed_bytes: usize,
 ) -> Limits {
+    let max_batch_bytes = max_batch_bytes(config, origin);
     Limits {
-        max_batch_bytes: config.max_message_bytes as usize,
-        max_decompressed_bytes: max_decompressed_bytes
-            .max(UNPACKED_FACTOR * config.max_message_bytes as usize),
+        max_batch_bytes,
+        max_decompressed_bytes: max_decompressed_bytes.max(UNPACKED_FACTOR * max_batch_bytes),
         max_records: batch::MAX_RECORDS,
         require_keys: config.cleanup_policy.compact,
         timestamp: TimestampRule {

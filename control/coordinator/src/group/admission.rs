@@ -1,13 +1,18 @@
 //! Rejects requests that need no look at their group.
 
 use types::ErrorCode;
+use wire::messages::OffsetCommitTopic;
 
 use super::coordinator::GroupCoordinator;
 use super::message::Request;
+use crate::{APPEND_BYTES_MAX, AppendFailure};
 
 /// Most uncommitted appends. It bounds the memory while the log does not commit; beyond it, clients must
 /// retry. A guess: many times the requests that a coordinator's connections can have outstanding.
 const APPENDS_IN_FLIGHT_MAX: usize = 65_536;
+
+/// Most bytes of uncommitted appends up to which offsets are accepted. A guess: a few of the largest appends.
+const BYTES_IN_FLIGHT_MAX: usize = 4 * APPEND_BYTES_MAX;
 
 /// Longest name or id that a record of `__consumer_offsets` can hold, with 64 bytes to spare for additions.
 const NAME_BYTES_MAX: usize = i16::MAX as usize - 64;
@@ -37,7 +42,25 @@ impl GroupCoordinator {
         if self.out.appends.len() >= APPENDS_IN_FLIGHT_MAX {
             return Err(ErrorCode::CoordinatorNotAvailable);
         }
-        Ok(())
+        match request {
+            Request::OffsetCommit(r) => self.admit_offsets(group_id, &r.topics),
+            Request::TxnOffsetCommit(r) => self.admit_offsets(group_id, &r.topics),
+            _ => Ok(()),
+        }
+    }
+
+    /// Each record repeats the names of its group and topic, so a small request can stand for gigabytes of records.
+    fn admit_offsets(&self, group_id: &str, topics: &[OffsetCommitTopic]) -> Result<(), ErrorCode> {
+        let of_topic =
+            |topic: &OffsetCommitTopic| (group_id.len() + topic.name.len()) * topic.partitions.len();
+        let key_bytes: usize = topics.iter().map(of_topic).sum();
+        if key_bytes > APPEND_BYTES_MAX {
+            Err(AppendFailure::TooLarge.error_code())
+        } else if self.out.appends.size_bytes() + key_bytes > BYTES_IN_FLIGHT_MAX {
+            Err(ErrorCode::CoordinatorNotAvailable)
+        } else {
+            Ok(())
+        }
     }
 }
 

@@ -56,6 +56,7 @@ pub(super) struct Pending {
     pub(super) producer: Option<ProducerId>,
     pub(super) records: Vec<Record>,
     pub(super) next_step: NextStep,
+    size_bytes: usize,
 }
 
 /// Invariants: tickets grow; `offsets_in_flight` counts the offset records of all pending appends by partition.
@@ -63,6 +64,7 @@ pub(super) struct Pending {
 pub(super) struct Appends {
     pending: VecDeque<Pending>,
     offsets_in_flight: PerPartition<u32>,
+    size_bytes: usize,
     last_ticket: u64,
 }
 
@@ -71,8 +73,10 @@ impl Appends {
         &mut self,
         producer: Option<ProducerId>,
         records: Vec<Record>,
+        size_bytes: usize,
         next_step: NextStep,
     ) -> Ticket {
+        self.size_bytes += size_bytes;
         for record in &records {
             let Record::OffsetCommit { key, .. } = record else {
                 continue;
@@ -95,6 +99,7 @@ impl Appends {
             producer,
             records,
             next_step,
+            size_bytes,
         });
         ticket
     }
@@ -103,13 +108,18 @@ impl Appends {
         self.pending.len()
     }
 
+    /// Size of the keys and values of all pending appends.
+    pub(super) fn size_bytes(&self) -> usize {
+        self.size_bytes
+    }
+
     /// Removes the oldest append if `up_to` covers it.
     pub(super) fn pop_committed(&mut self, up_to: Ticket) -> Option<Pending> {
         if self.pending.front()?.ticket > up_to {
             return None;
         }
         let pending = self.pending.pop_front()?;
-        self.remove_from_offsets_in_flight(&pending);
+        self.uncount(&pending);
         Some(pending)
     }
 
@@ -117,7 +127,7 @@ impl Appends {
     pub(super) fn take(&mut self, ticket: Ticket) -> Option<Pending> {
         let at = self.position(ticket)?;
         let pending = self.pending.remove(at)?;
-        self.remove_from_offsets_in_flight(&pending);
+        self.uncount(&pending);
         Some(pending)
     }
 
@@ -146,6 +156,7 @@ impl Appends {
 
     pub(super) fn drain(&mut self) -> impl Iterator<Item = Pending> {
         self.offsets_in_flight = PerPartition::default();
+        self.size_bytes = 0;
         std::mem::take(&mut self.pending).into_iter()
     }
 
@@ -175,7 +186,8 @@ impl Appends {
         self.pending.get(at).filter(|p| p.ticket == ticket).map(|_| at)
     }
 
-    fn remove_from_offsets_in_flight(&mut self, pending: &Pending) {
+    fn uncount(&mut self, pending: &Pending) {
+        self.size_bytes -= pending.size_bytes;
         for record in &pending.records {
             let Record::OffsetCommit { key, .. } = record else {
                 continue;

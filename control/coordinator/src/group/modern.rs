@@ -24,7 +24,7 @@ use super::rules::rebalance;
 use super::streams;
 use crate::{Now, RequestContext, Token};
 
-/// Size of a batch that takes no further requests: half of Kafka's default for `max.message.bytes`.
+/// Size of a batch that takes no further decisions. The last one has the rest of [`crate::APPEND_BYTES_MAX`].
 const BATCH_BYTES: usize = 512 << 10;
 /// Requests that wait for one group's append. Beyond it, clients must retry. A guess: more than a group has members.
 const WAITING_MAX: usize = 100_000;
@@ -75,7 +75,7 @@ impl ModernGroup {
 
     /// Applies a record, and appends it at the end of the event.
     pub(super) fn change(&mut self, record: ConsumerGroupRecord) {
-        self.decided_bytes += record.size_hint();
+        self.decided_bytes += self.state.id().len() + record.size_hint();
         self.decided.push(self.state.logged(record.clone()));
         self.reverts.push(self.state.apply(record));
     }
@@ -142,6 +142,11 @@ impl ModernGroup {
     /// Whether an append is under way: requests have to wait.
     pub(super) fn is_busy(&self) -> bool {
         self.is_appended
+    }
+
+    /// Whether further decisions have to wait for the next batch.
+    pub(super) fn is_batch_full(&self) -> bool {
+        self.decided_bytes >= BATCH_BYTES
     }
 
     /// Whether the append takes longer than clients should wait.
@@ -306,10 +311,7 @@ impl GroupCoordinator {
     fn handle_waiting(&mut self, id: &Arc<str>) {
         let count = self.modern.get(id).map_or(0, |group| group.waiting.len());
         for _ in 0..count {
-            let next = self
-                .modern
-                .get_mut(id)
-                .filter(|group| group.decided_bytes < BATCH_BYTES);
+            let next = self.modern.get_mut(id).filter(|group| !group.is_batch_full());
             let Some((token, context, request)) = next.and_then(|group| group.waiting.pop_front()) else {
                 return;
             };

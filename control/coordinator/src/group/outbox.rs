@@ -66,7 +66,10 @@ impl Outbox {
     ) -> Ticket {
         debug_assert!(!records.is_empty(), "an append without records never commits");
         let encoded: Vec<EncodedRecord> = records.iter().filter_map(Record::encode).collect();
-        let ticket = self.appends.push(producer.map(|(id, _)| id), records, next_step);
+        let size_bytes = encoded.iter().map(EncodedRecord::size_bytes).sum();
+        let ticket = self
+            .appends
+            .push(producer.map(|(id, _)| id), records, size_bytes, next_step);
         self.actions.push_back(Action::Append {
             ticket,
             producer,

@@ -73,6 +73,27 @@ fn a_recompressed_batch_keeps_within_max_message_bytes() {
     .unwrap();
 }
 
+/// Breaks in production: a consumer whose pattern matches 10,000 topics never joins its group.
+#[test]
+fn a_coordinator_has_its_own_limit_for_batches() {
+    let temp = tempfile::tempdir().unwrap();
+    reactor::run(reactor::Config::default(), async {
+        let partition = uncompressed(temp.path()).await;
+        let append = |value_bytes, origin| {
+            let mut batch = BatchBuilder::new(Offset(0));
+            batch.append(Timestamp(reactor::wall_ms()), None, Some(&vec![0; value_bytes]));
+            let appended = partition.append(batch.build().unwrap(), origin);
+            appended.map_err(|error| error.code())
+        };
+        let (limit, too_large) = (coordinator::APPEND_BYTES_MAX, Some(ErrorCode::MessageTooLarge));
+        assert_eq!(append(2000, Origin::Client).err(), too_large);
+        assert_eq!(append(limit, Origin::Coordinator).err(), too_large);
+        let largest = append(limit - 100, Origin::Coordinator).unwrap();
+        partition.commit(largest.commit_offset()).await.unwrap();
+    })
+    .unwrap();
+}
+
 /// This broker is 1 of three replicas.
 fn facts(leader_epoch: i32, leads: bool, isr: &[i32]) -> RoleFacts {
     let replica = |id: i32| engine::replica::Replica {

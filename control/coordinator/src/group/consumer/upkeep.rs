@@ -21,7 +21,7 @@ pub(in crate::group) fn timed_out(coordinator: &mut GroupCoordinator, timer: Tim
     let Some(group) = coordinator.modern.get(id) else {
         return;
     };
-    if group.is_busy() {
+    if group.is_busy() || group.is_batch_full() {
         // a heartbeat may wait for the append, too
         let deadline = coordinator.out.deadline(BUSY_PAUSE_MS);
         return coordinator.out.timers.set(timer, deadline);

@@ -166,9 +166,19 @@ impl ConsumerGroupRecord {
         }
     }
 
-    /// About the size of the record in the log.
+    /// The member that the record belongs to.
+    pub(in crate::group) fn member_id(&self) -> Option<&Arc<str>> {
+        match self {
+            ConsumerGroupRecord::Member(id, _)
+            | ConsumerGroupRecord::Target(id, _)
+            | ConsumerGroupRecord::Current(id, _) => Some(id),
+            _ => None,
+        }
+    }
+
+    /// About the size of the record in the log, without the group id.
     pub(in crate::group) fn size_hint(&self) -> usize {
-        /// Ids, epochs and lengths.
+        /// Epochs, lengths and short texts.
         const FIXED_BYTES: usize = 128;
         let partitions = |topics: &AssignedPartitions| {
             topics
@@ -178,6 +188,7 @@ impl ConsumerGroupRecord {
         };
         let names = |names: &BTreeSet<String>| names.iter().map(|name| name.len() + 2).sum::<usize>();
         FIXED_BYTES
+            + self.member_id().map_or(0, |id| id.len())
             + match self {
                 ConsumerGroupRecord::Member(_, Some(member)) => {
                     let protocols = member.classic.iter().flat_map(|classic| &classic.protocols);

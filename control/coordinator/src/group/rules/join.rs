@@ -38,9 +38,8 @@ const SKIP_ASSIGNMENT_SINCE: i16 = 9;
 /// in a loop would fill the memory until the session timeout.
 const PENDING_JOINS_MAX: usize = 100_000;
 
-/// Most bytes of the protocols of a member. With more, the group could never become stable: its record would
-/// exceed Kafka's default `max.message.bytes`. Also, a member stays in memory for at least its session
-/// timeout.
+/// Most bytes of the protocols of a member, which stays in memory for at least its session timeout. With Kafka's default
+/// `max.message.bytes`, a group with a larger member never becomes stable.
 const PROTOCOL_BYTES_MAX: usize = 1 << 20;
 
 /// Most bytes of the client id in a member id. The member id also has a uuid, and must fit a record.

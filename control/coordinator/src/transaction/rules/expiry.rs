@@ -9,7 +9,7 @@ use crate::transaction::appends::Change;
 use crate::transaction::coordinator::{Entry, Timer, TransactionCoordinator};
 use crate::transaction::state::{Transaction, TransactionState};
 
-/// Transactional ids that one batch removes. Even the longest ids fit into `max.message.bytes`.
+/// Transactional ids that one batch removes. Even the longest ids fit into the smallest segment, 1 MiB.
 const REMOVED_AT_ONCE: usize = 25;
 
 /// Starts the timers if there are transactional ids. Without any, the coordinator never wakes up.
