@@ -1,6 +1,6 @@
 //! Appended records that are not committed yet, in log order.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -30,10 +30,31 @@ pub(super) enum NextStep {
     Modern {
         group: Arc<str>,
     },
+    /// The deletion of a group continues with its next tombstones.
+    DeleteRest {
+        group: Arc<str>,
+        /// The step after the last tombstone.
+        then: Box<NextStep>,
+    },
     /// A consumer group has become a classic one.
     Downgrade(Box<Downgrade>),
     /// A restarted static member gets its response, without a rebalance.
     KeepStatic(Box<StaticReplacement>),
+}
+
+impl NextStep {
+    /// The responses that wait in this step itself. Others wait in their groups.
+    pub(super) fn into_answers(self) -> Vec<(Token, Response)> {
+        match self {
+            NextStep::Answer { token, response } => vec![(token, response)],
+            NextStep::DeleteRest { then, .. } => then.into_answers(),
+            NextStep::Downgrade(downgrade) => downgrade.into_answers(),
+            NextStep::Nothing
+            | NextStep::Assign { .. }
+            | NextStep::Modern { .. }
+            | NextStep::KeepStatic(_) => Vec::new(),
+        }
+    }
 }
 
 pub(super) struct StaticReplacement {
@@ -168,17 +189,12 @@ impl Appends {
         self.offsets_in_flight.contains_group(group)
     }
 
-    pub(super) fn partitions_in_flight(&self, group: &str) -> BTreeSet<(String, i32)> {
-        self.offsets_in_flight
-            .of_group(group)
-            .map(|(topic, p, _)| (topic.to_owned(), p))
-            .collect()
+    pub(super) fn offsets_in_flight(&self) -> &PerPartition<u32> {
+        &self.offsets_in_flight
     }
 
-    pub(super) fn offsets_in_flight(&self) -> impl Iterator<Item = (&str, &str, i32)> {
-        self.offsets_in_flight
-            .iter()
-            .map(|(group, topic, p, _)| (group, topic, p))
+    pub(super) fn last_ticket(&self) -> Ticket {
+        Ticket(self.last_ticket)
     }
 
     fn position(&self, ticket: Ticket) -> Option<usize> {

@@ -22,6 +22,7 @@ use super::outbox::Outbox;
 use super::outcome::Outcome;
 use super::record::{ConsumerGroupRecord, GroupKind, Record};
 use super::refuse;
+use super::rules::deleted_topics::StaleOffsets;
 use super::rules::{admin, commit, delete, expiry, fetch, heartbeat, join, leave, rebalance, sync};
 use super::timer::Timer;
 use super::{share, streams};
@@ -41,6 +42,7 @@ pub struct GroupCoordinator {
     pub(super) touched: BTreeSet<Arc<str>>,
     pub(super) cluster: Cluster,
     pub(super) offsets: Offsets,
+    pub(super) stale_offsets: StaleOffsets,
     pub(super) out: Outbox,
     pub(super) sweep: expiry::Sweep,
 }
@@ -55,6 +57,7 @@ impl GroupCoordinator {
             touched: BTreeSet::new(),
             cluster: Cluster::default(),
             offsets: Offsets::default(),
+            stale_offsets: StaleOffsets::default(),
             out: Outbox {
                 config,
                 ..Outbox::default()
@@ -135,6 +138,14 @@ impl Coordinator for GroupCoordinator {
                         self.modern_late(&group);
                         self.out.appends.put_next_step(ticket, NextStep::Modern { group });
                     }
+                    // The deletion continues without its client.
+                    Some(NextStep::DeleteRest { group, then }) => {
+                        self.fail_next_step(*then, code, Outcome::MayStillCommit);
+                        let then = Box::new(NextStep::Nothing);
+                        self.out
+                            .appends
+                            .put_next_step(ticket, NextStep::DeleteRest { group, then });
+                    }
                     // The group is a classic one in any case: only the clients wait.
                     Some(step @ NextStep::Downgrade(_)) => self.out.appends.put_next_step(ticket, step),
                     Some(next_step) => self.fail_next_step(next_step, code, Outcome::MayStillCommit),
@@ -150,6 +161,7 @@ impl Coordinator for GroupCoordinator {
         if self.phase == Phase::Active {
             self.run_timers();
             expiry::sweep_if_due(self);
+            self.stale_offsets.repeat_if_due(&mut self.out);
             self.append_decided();
         }
     }
@@ -157,9 +169,11 @@ impl Coordinator for GroupCoordinator {
     fn on_image(&mut self, now: Now, image: &Arc<ClusterImage>, delta: &Delta) {
         self.out.now = now;
         self.cluster.follow(image.clone(), delta);
-        if self.phase == Phase::Active && !delta.topics_deleted.is_empty() {
-            let names: BTreeSet<&str> = delta.topics_deleted.values().map(|topic| &*topic.name).collect();
-            delete::topics_deleted(self, &names);
+        if self.phase == Phase::Active {
+            for topic in delta.topics_deleted.values() {
+                self.stale_offsets
+                    .delete(&self.offsets, &mut self.out, &topic.name);
+            }
         }
     }
 
@@ -176,6 +190,7 @@ impl Coordinator for GroupCoordinator {
             .next_deadline()
             .into_iter()
             .chain(self.sweep.next)
+            .chain(self.stale_offsets.next_deadline())
             .min()
     }
 
@@ -185,12 +200,7 @@ impl Coordinator for GroupCoordinator {
         // a JoinGroup or SyncGroup that waits for an append is parked in its member, and answered in the next
         // loop
         for pending in self.out.appends.drain().collect::<Vec<_>>() {
-            let answers = match pending.next_step {
-                NextStep::Answer { token, response } => vec![(token, response)],
-                NextStep::Downgrade(downgrade) => downgrade.into_answers(),
-                _ => Vec::new(),
-            };
-            for (token, response) in answers {
+            for (token, response) in pending.next_step.into_answers() {
                 self.out.respond(token, refuse::response(response, code));
             }
         }
@@ -203,6 +213,7 @@ impl Coordinator for GroupCoordinator {
         self.unload_modern(code);
         self.groups.clear();
         self.offsets = Offsets::default();
+        self.stale_offsets = StaleOffsets::default();
         self.out.timers.clear();
         self.out
             .actions

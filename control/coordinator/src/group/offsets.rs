@@ -25,13 +25,15 @@ impl Committed {
     }
 }
 
-/// Invariant: `producers_by_group` has a producer for a group exactly if the open transaction of that
-/// producer in `by_producer` has had a record of the group.
+/// The offsets of open transactions for one partition. Nearly always, there is one.
+type Transactional = Vec<(ProducerId, Committed)>;
+
+/// Invariant: `by_producer` has the keys under which `transactional` has an offset of that producer.
 #[derive(Default)]
 pub(super) struct Offsets {
     committed: PerPartition<Committed>,
-    by_producer: BTreeMap<ProducerId, PerPartition<Committed>>,
-    producers_by_group: BTreeMap<String, BTreeSet<ProducerId>>,
+    transactional: PerPartition<Transactional>,
+    by_producer: BTreeMap<ProducerId, BTreeSet<OffsetCommitKey>>,
     replayed: u64,
 }
 
@@ -64,21 +66,30 @@ impl Offsets {
                     value,
                     order: self.replayed,
                 };
-                self.by_producer
-                    .entry(producer)
-                    .or_default()
-                    .insert(group, topic, partition, committed);
-                self.producers_by_group
-                    .entry(group.to_owned())
-                    .or_default()
-                    .insert(producer);
+                match self.transactional.get_mut(group, topic, partition) {
+                    Some(open) => {
+                        open.retain(|(other, _)| *other != producer);
+                        open.push((producer, committed));
+                    }
+                    None => {
+                        drop(
+                            self.transactional
+                                .insert(group, topic, partition, vec![(producer, committed)]),
+                        )
+                    }
+                }
+                self.by_producer.entry(producer).or_default().insert(key.clone());
             }
             (None, _) => {
                 self.committed.remove(group, topic, partition);
                 // a tombstone also removes the partition's offsets from open transactions
-                for producer in self.producers_by_group.get(group).into_iter().flatten() {
-                    if let Some(offsets) = self.by_producer.get_mut(producer) {
-                        offsets.remove(group, topic, partition);
+                let open = self.transactional.remove(group, topic, partition);
+                for (producer, _) in open.into_iter().flatten() {
+                    if let Some(keys) = self.by_producer.get_mut(&producer)
+                        && keys.remove(key)
+                        && keys.is_empty()
+                    {
+                        self.by_producer.remove(&producer);
                     }
                 }
             }
@@ -86,77 +97,55 @@ impl Offsets {
     }
 
     pub(super) fn replay_end_transaction(&mut self, producer: ProducerId, result: TransactionResult) {
-        let Some(offsets) = self.by_producer.remove(&producer) else {
-            return;
-        };
-        self.producers_by_group.retain(|_, producers| {
-            producers.remove(&producer);
-            !producers.is_empty()
-        });
-        if result == TransactionResult::Abort {
-            return;
-        }
-        for (group, topic, partition, offset) in offsets.into_entries() {
-            let newer = self
-                .committed
-                .get(&group, &topic, partition)
-                .is_some_and(|c| c.order > offset.order);
-            if !newer {
-                self.committed.insert(&group, &topic, partition, offset);
+        for key in self.by_producer.remove(&producer).into_iter().flatten() {
+            let offset = self.take_transactional(producer, &key);
+            let before = self.committed.get(&key.group, &key.topic, key.partition);
+            if let Some(offset) = offset
+                && result == TransactionResult::Commit
+                && before.is_none_or(|before| before.order < offset.order)
+            {
+                self.committed
+                    .insert(&key.group, &key.topic, key.partition, offset);
             }
         }
+    }
+
+    fn take_transactional(&mut self, producer: ProducerId, key: &OffsetCommitKey) -> Option<Committed> {
+        let open = self
+            .transactional
+            .get_mut(&key.group, &key.topic, key.partition)?;
+        let at = open.iter().position(|(other, _)| *other == producer)?;
+        let (_, offset) = open.swap_remove(at);
+        if open.is_empty() {
+            self.transactional.remove(&key.group, &key.topic, key.partition);
+        }
+        Some(offset)
     }
 
     pub(super) fn committed(&self) -> &PerPartition<Committed> {
         &self.committed
     }
 
+    pub(super) fn transactional(&self) -> &PerPartition<Transactional> {
+        &self.transactional
+    }
+
     pub(super) fn has_open_transaction(&self, group: &str) -> bool {
-        self.producers_by_group.contains_key(group)
+        self.transactional.contains_group(group)
     }
 
     /// Whether an open transaction has written an offset for the partition.
     pub(super) fn is_in_transaction(&self, group: &str, topic: &str, partition: i32) -> bool {
-        self.transactional(group)
-            .any(|offsets| offsets.get(group, topic, partition).is_some())
-    }
-
-    /// Every partition for which the group has an offset, committed or in an open transaction.
-    pub(super) fn partitions_of(&self, group: &str) -> BTreeSet<(String, i32)> {
-        let committed = self.committed.of_group(group);
-        let transactional = self
-            .transactional(group)
-            .flat_map(|offsets| offsets.of_group(group));
-        committed
-            .chain(transactional)
-            .map(|(topic, partition, _)| (topic.to_owned(), partition))
-            .collect()
-    }
-
-    /// Every (group, topic, partition) in an open transaction.
-    pub(super) fn transactional_partitions(&self) -> impl Iterator<Item = (&str, &str, i32)> {
-        self.by_producer
-            .values()
-            .flat_map(|o| o.iter().map(|(group, topic, p, _)| (group, topic, p)))
+        self.transactional.get(group, topic, partition).is_some()
     }
 
     /// Groups with any offset.
     pub(super) fn groups(&self) -> impl Iterator<Item = &str> {
-        self.committed
-            .groups()
-            .chain(self.producers_by_group.keys().map(String::as_str))
+        self.committed.groups().chain(self.transactional.groups())
     }
 
     pub(super) fn contains_group(&self, group: &str) -> bool {
         self.committed.contains_group(group) || self.has_open_transaction(group)
-    }
-
-    fn transactional(&self, group: &str) -> impl Iterator<Item = &PerPartition<Committed>> {
-        self.producers_by_group
-            .get(group)
-            .into_iter()
-            .flatten()
-            .filter_map(|p| self.by_producer.get(p))
     }
 }
 

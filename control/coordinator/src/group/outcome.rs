@@ -8,7 +8,7 @@ use super::coordinator::GroupCoordinator;
 use super::group::GroupState;
 use super::record::{ConsumerGroupRecord, Record};
 use super::refuse;
-use super::rules::{join, sync};
+use super::rules::{delete, join, sync};
 use crate::Ticket;
 
 /// Whether the records of an append can still commit after its clients got an error.
@@ -22,7 +22,7 @@ impl GroupCoordinator {
     pub(super) fn handle_committed(&mut self, up_to: Ticket) {
         while let Some(pending) = self.out.appends.pop_committed(up_to) {
             for record in pending.records {
-                self.apply_committed(pending.producer, record);
+                self.apply_committed(pending.ticket, pending.producer, record);
             }
             match pending.next_step {
                 NextStep::Nothing => {}
@@ -37,6 +37,7 @@ impl GroupCoordinator {
                     }
                 }
                 NextStep::Modern { group } => self.modern_committed(&group),
+                NextStep::DeleteRest { group, then } => delete::continue_deletion(self, &group, *then),
                 NextStep::Downgrade(downgrade) => conversion::downgrade_committed(self, *downgrade),
                 NextStep::KeepStatic(replacement) => {
                     if let Some(group) = self.groups.get_mut(&replacement.group) {
@@ -49,12 +50,13 @@ impl GroupCoordinator {
 
     /// Applies a committed record of this coordinator, as `replay` would. Of the group records, only a
     /// tombstone has an effect: a live group already has the generation, and may have a newer one.
-    fn apply_committed(&mut self, producer: Option<ProducerId>, record: Record) {
+    fn apply_committed(&mut self, ticket: Ticket, producer: Option<ProducerId>, record: Record) {
         match record {
             Record::OffsetCommit { key, value } => {
                 if value.is_some() && !self.modern.contains_key(key.group.as_str()) {
                     self.group_or_new(&key.group).logged = true;
                 }
+                self.stale_offsets.committed(ticket, &key);
                 self.offsets.replay(producer, &key, value);
             }
             Record::GroupMetadata { group, value: None } => {
@@ -90,20 +92,12 @@ impl GroupCoordinator {
         };
         for record in &pending.records {
             match record {
-                Record::GroupMetadata { group, value: None } => {
-                    if let Some(group) = self.groups.get_mut(group.as_str()) {
-                        group.revive();
-                    }
-                }
+                Record::GroupMetadata { group, value: None } => delete::cancel_deletion(self, group),
                 Record::ConsumerGroup {
                     group,
                     record: ConsumerGroupRecord::Group(None),
                     ..
-                } => {
-                    if let Some(group) = self.modern.get_mut(group) {
-                        group.is_dead = false;
-                    }
-                }
+                } => delete::cancel_deletion(self, group),
                 Record::OffsetCommit { key, .. } => self.remove_if_unused(&key.group),
                 Record::GroupMetadata { value: Some(_), .. }
                 | Record::ConsumerGroup { .. }
@@ -128,6 +122,10 @@ impl GroupCoordinator {
                 Outcome::NotInLog => self.modern_failed(&group, code),
                 Outcome::MayStillCommit => self.modern_late(&group),
             },
+            NextStep::DeleteRest { group, then } => {
+                delete::cancel_deletion(self, &group);
+                self.fail_next_step(*then, code, outcome);
+            }
             NextStep::Downgrade(downgrade) => conversion::downgrade_failed(self, *downgrade, code),
             NextStep::KeepStatic(replacement) => {
                 if let Some(group) = self.groups.get_mut(&replacement.group) {

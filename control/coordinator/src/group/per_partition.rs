@@ -1,17 +1,21 @@
 //! A sorted map with the key (group, topic, partition), without empty inner maps.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-type Topics<T> = BTreeMap<String, BTreeMap<i32, T>>;
+type Topics<T> = BTreeMap<Arc<str>, BTreeMap<i32, T>>;
 
 pub(super) struct PerPartition<T> {
-    groups: BTreeMap<String, Topics<T>>,
+    groups: BTreeMap<Arc<str>, Topics<T>>,
+    /// Each (topic, group) of `groups`, to find the groups of a deleted topic.
+    by_topic: BTreeSet<(Arc<str>, Arc<str>)>,
 }
 
 impl<T> Default for PerPartition<T> {
     fn default() -> Self {
         PerPartition {
-            groups: BTreeMap::new(),
+            groups: Default::default(),
+            by_topic: BTreeSet::new(),
         }
     }
 }
@@ -31,22 +35,27 @@ impl<T> PerPartition<T> {
 
     pub(super) fn insert(&mut self, group: &str, topic: &str, partition: i32, value: T) -> Option<T> {
         // why look up first: the names nearly always exist, and `entry` would allocate them every time
-        if !self.groups.contains_key(group) {
-            self.groups.insert(group.to_owned(), Topics::new());
+        if let Some(partitions) = self
+            .groups
+            .get_mut(group)
+            .and_then(|topics| topics.get_mut(topic))
+        {
+            return partitions.insert(partition, value);
         }
-        let topics = self.groups.get_mut(group)?;
-        if !topics.contains_key(topic) {
-            topics.insert(topic.to_owned(), BTreeMap::new());
-        }
-        topics.get_mut(topic)?.insert(partition, value)
+        let (topics, topic) = (self.groups.entry(group.into()), Arc::<str>::from(topic));
+        self.by_topic.insert((topic.clone(), topics.key().clone()));
+        topics.or_default().insert(topic, [(partition, value)].into());
+        None
     }
 
     pub(super) fn remove(&mut self, group: &str, topic: &str, partition: i32) -> Option<T> {
         let topics = self.groups.get_mut(group)?;
         let partitions = topics.get_mut(topic)?;
         let removed = partitions.remove(&partition);
-        if partitions.is_empty() {
-            topics.remove(topic);
+        if partitions.is_empty()
+            && let Some((topic, _)) = topics.remove_entry(topic)
+        {
+            self.by_topic.remove(&(topic, group.into()));
         }
         if topics.is_empty() {
             self.groups.remove(group);
@@ -54,12 +63,16 @@ impl<T> PerPartition<T> {
         removed
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.groups.is_empty()
+    }
+
     pub(super) fn contains_group(&self, group: &str) -> bool {
         self.groups.contains_key(group)
     }
 
     pub(super) fn groups(&self) -> impl Iterator<Item = &str> {
-        self.groups.keys().map(String::as_str)
+        self.groups.keys().map(|group| &**group)
     }
 
     /// Topics of one group with their partitions, in order.
@@ -68,12 +81,24 @@ impl<T> PerPartition<T> {
             .get(group)
             .into_iter()
             .flatten()
-            .map(|(topic, partitions)| (topic.as_str(), partitions))
+            .map(|(topic, partitions)| (&**topic, partitions))
     }
 
-    pub(super) fn of_group(&self, group: &str) -> impl Iterator<Item = (&str, i32, &T)> {
+    /// The keys of one group, as (topic, partition).
+    pub(super) fn keys_of_group(&self, group: &str) -> impl Iterator<Item = (&str, i32)> {
         self.topics_of(group)
-            .flat_map(|(topic, partitions)| partitions.iter().map(move |(p, value)| (topic, *p, value)))
+            .flat_map(|(topic, partitions)| partitions.keys().map(move |p| (topic, *p)))
+    }
+
+    /// The keys of one topic, as (group, partition).
+    pub(super) fn keys_of_topic(&self, topic: &Arc<str>) -> impl Iterator<Item = (&str, i32)> {
+        let pairs = self.by_topic.range((topic.clone(), Arc::default())..);
+        pairs
+            .take_while(move |(found, _)| found == topic)
+            .flat_map(|(topic, group)| {
+                let partitions = self.of_topic(group, topic).into_iter().flatten();
+                partitions.map(move |(p, _)| (&**group, *p))
+            })
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (&str, &str, i32, &T)> {
@@ -81,18 +106,7 @@ impl<T> PerPartition<T> {
             topics.iter().flat_map(move |(topic, partitions)| {
                 partitions
                     .iter()
-                    .map(move |(p, value)| (group.as_str(), topic.as_str(), *p, value))
-            })
-        })
-    }
-
-    pub(super) fn into_entries(self) -> impl Iterator<Item = (String, String, i32, T)> {
-        self.groups.into_iter().flat_map(|(group, topics)| {
-            topics.into_iter().flat_map(move |(topic, partitions)| {
-                let group = group.clone();
-                partitions
-                    .into_iter()
-                    .map(move |(p, value)| (group.clone(), topic.clone(), p, value))
+                    .map(move |(p, value)| (&**group, &**topic, *p, value))
             })
         })
     }

@@ -28,8 +28,14 @@ impl GroupCoordinator {
             let indexes = 0..topic.partition_count() as i32;
             positions.extend(indexes.map(|index| ((&*topic.name, index), None)));
         }
-        for (topic, partition, commit) in committed.of_group(id) {
-            positions.extend(commit.position().map(|offset| ((topic, partition), Some(offset))));
+        for (topic, commits) in committed.topics_of(id) {
+            for (partition, commit) in commits {
+                positions.extend(
+                    commit
+                        .position()
+                        .map(|offset| ((topic, *partition), Some(offset))),
+                );
+            }
         }
         positions
     }

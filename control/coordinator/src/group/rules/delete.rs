@@ -1,34 +1,26 @@
-//! DeleteGroups, OffsetDelete, and the offsets of deleted topics.
+//! DeleteGroups and OffsetDelete.
 
 use std::collections::BTreeSet;
 
+use super::tombstones;
 use crate::Token;
 use crate::group::appends::NextStep;
 use crate::group::coordinator::GroupCoordinator;
 use crate::group::group::{Group, GroupState};
 use crate::group::message::Response;
 use crate::group::modern::ModernGroup;
-use crate::group::record::{OffsetCommitKey, Record};
+use crate::group::record::Record;
 use types::ErrorCode;
 use wire::messages::{
     DeletableGroupResult, OffsetDeleteRequest, OffsetDeleteResponse, OffsetDeleteTopicResponse,
     PartitionError,
 };
 
-/// Tombstones per append, if no client waits for them. A guess that fits every batch limit: about half a
-/// megabyte.
-pub(in crate::group) const TOMBSTONES_PER_APPEND: usize = 4_096;
-
 pub(in crate::group) fn group(coordinator: &mut GroupCoordinator, token: Token, group_id: String) {
-    let mut records = Vec::new();
     let outcome = match coordinator.modern.get(group_id.as_str()) {
         Some(group) => modern_deletable(group),
         None => deletable(coordinator.groups.get(group_id.as_str())),
     };
-    if outcome.is_ok() {
-        push_group_tombstones(coordinator, &group_id, &mut records);
-        coordinator.out.counters.offset_deletions += records.len().saturating_sub(1) as u64;
-    }
     let error_code = outcome.err().unwrap_or_default();
     let error_message = match error_code {
         ErrorCode::GroupIdNotFound => Some(format!("Group {group_id} not found.")),
@@ -36,11 +28,16 @@ pub(in crate::group) fn group(coordinator: &mut GroupCoordinator, token: Token, 
         _ => None,
     };
     let result = DeletableGroupResult {
-        group_id,
+        group_id: group_id.clone(),
         error_code,
         error_message,
     };
-    append_or_answer(coordinator, token, records, Response::DeleteGroup(result));
+    let response = Response::DeleteGroup(result);
+    if outcome.is_err() {
+        return coordinator.out.respond(token, response);
+    }
+    coordinator.out.counters.offset_deletions += partitions_of(coordinator, &group_id).count() as u64;
+    begin_deletion(coordinator, &group_id, NextStep::Answer { token, response });
 }
 
 fn deletable(group: Option<&Group>) -> Result<(), ErrorCode> {
@@ -65,47 +62,72 @@ fn modern_deletable(group: &ModernGroup) -> Result<(), ErrorCode> {
     }
 }
 
-/// Deletes an empty group: first its offsets, then the group itself, so that every prefix of the log has a
-/// consistent group. Offsets that are not committed yet precede these tombstones in the log, so they need one
-/// too.
-pub(in crate::group) fn push_group_tombstones(
-    coordinator: &mut GroupCoordinator,
-    group_id: &str,
-    records: &mut Vec<Record>,
-) {
-    let mut partitions = coordinator.offsets.partitions_of(group_id);
-    partitions.extend(coordinator.out.appends.partitions_in_flight(group_id));
-    records.extend(
-        partitions
-            .into_iter()
-            .map(|(topic, p)| offset_tombstone(group_id, &topic, p)),
-    );
+/// Deletes an empty group. It takes no members and no offsets until its last tombstone has committed, or an append has failed.
+pub(super) fn begin_deletion(coordinator: &mut GroupCoordinator, group_id: &str, then: NextStep) {
     if let Some(group) = coordinator.modern.get_mut(group_id) {
         group.is_dead = true;
-        let tombstones = group.state.tombstones().into_iter();
-        records.extend(tombstones.map(|record| group.state.logged(record)));
-        return;
-    }
-    records.push(Record::GroupMetadata {
-        group: group_id.to_owned(),
-        value: None,
-    });
-    let now = coordinator.out.now.wall;
-    if let Some(group) = coordinator.groups.get_mut(group_id) {
+    } else if let Some(group) = coordinator.groups.get_mut(group_id) {
         for pending in std::mem::take(&mut group.pending_joins) {
             coordinator.out.cancel_session(&group.id, &pending);
         }
-        group.transition_to(GroupState::Dead, now);
+        group.transition_to(GroupState::Dead, coordinator.out.now.wall);
+    }
+    continue_deletion(coordinator, group_id, then);
+}
+
+/// Appends the next batch of a group's tombstones. Those of the group itself come last, and each batch waits for the one before it.
+/// So no failure leaves offsets without their group.
+pub(in crate::group) fn continue_deletion(
+    coordinator: &mut GroupCoordinator,
+    group_id: &str,
+    then: NextStep,
+) {
+    let (mut records, has_more) = {
+        let keys = partitions_of(coordinator, group_id).map(|(topic, p)| (group_id, topic, p));
+        let mut keys = keys.peekable();
+        (tombstones::next_batch(&mut keys), keys.peek().is_some())
+    };
+    if has_more {
+        let (group, then) = (group_id.into(), Box::new(then));
+        coordinator
+            .out
+            .append(records, NextStep::DeleteRest { group, then });
+        return;
+    }
+    match coordinator.modern.get(group_id) {
+        Some(group) => {
+            let tombstones = group.state.tombstones().into_iter();
+            records.extend(tombstones.map(|record| group.state.logged(record)));
+        }
+        None => records.push(Record::GroupMetadata {
+            group: group_id.to_owned(),
+            value: None,
+        }),
+    }
+    coordinator.out.append(records, then);
+}
+
+/// Lets a group work again whose tombstones could not be appended. The client or the next expiry sweep repeats the deletion.
+pub(in crate::group) fn cancel_deletion(coordinator: &mut GroupCoordinator, group_id: &str) {
+    if let Some(group) = coordinator.modern.get_mut(group_id) {
+        group.is_dead = false;
+    } else if let Some(group) = coordinator.groups.get_mut(group_id) {
+        group.revive();
     }
 }
 
-pub(in crate::group) fn offset_tombstone(group: &str, topic: &str, partition: i32) -> Record {
-    let key = OffsetCommitKey {
-        group: group.to_owned(),
-        topic: topic.to_owned(),
-        partition,
-    };
-    Record::OffsetCommit { key, value: None }
+/// Each partition that needs a tombstone, once. Offsets that are not committed yet precede the tombstones in the log, so they count.
+fn partitions_of<'a>(
+    coordinator: &'a GroupCoordinator,
+    group: &'a str,
+) -> impl Iterator<Item = (&'a str, i32)> {
+    let offsets = &coordinator.offsets;
+    let in_flight = coordinator.out.appends.offsets_in_flight().keys_of_group(group);
+    let uncommitted = in_flight
+        .filter(move |(topic, p)| !offsets.is_in_transaction(group, topic, *p))
+        .chain(offsets.transactional().keys_of_group(group))
+        .filter(move |(topic, p)| offsets.committed().get(group, topic, *p).is_none());
+    offsets.committed().keys_of_group(group).chain(uncommitted)
 }
 
 pub(in crate::group) fn offsets(
@@ -129,7 +151,14 @@ pub(in crate::group) fn offsets(
         ),
     };
     coordinator.out.counters.offset_deletions += records.len() as u64;
-    append_or_answer(coordinator, token, records, Response::OffsetDelete(answer));
+    let response = Response::OffsetDelete(answer);
+    if records.is_empty() {
+        coordinator.out.respond(token, response);
+    } else {
+        coordinator
+            .out
+            .append(records, NextStep::Answer { token, response });
+    }
 }
 
 /// A group with members must be a consumer group: only its members say which topics they still use.
@@ -193,54 +222,11 @@ fn delete_offsets(
     }
     let records = tombstones
         .into_iter()
-        .map(|(topic, p)| offset_tombstone(&request.group_id, &topic, p))
+        .map(|(topic, p)| tombstones::of_offset(&request.group_id, &topic, p))
         .collect();
     let answer = OffsetDeleteResponse {
         topics,
         ..Default::default()
     };
     (records, answer)
-}
-
-/// Deletes the offsets of all groups for deleted topics.
-pub(in crate::group) fn topics_deleted(coordinator: &mut GroupCoordinator, topics: &BTreeSet<&str>) {
-    let mut keys: BTreeSet<(String, String, i32)> = BTreeSet::new();
-    let committed = coordinator
-        .offsets
-        .committed()
-        .iter()
-        .map(|(group, topic, p, _)| (group, topic, p));
-    for (group, topic, partition) in committed.chain(coordinator.out.appends.offsets_in_flight()) {
-        if topics.contains(topic) {
-            keys.insert((group.to_owned(), topic.to_owned(), partition));
-        }
-    }
-    for (group, topic, partition) in coordinator.offsets.transactional_partitions() {
-        if topics.contains(topic) {
-            keys.insert((group.to_owned(), topic.to_owned(), partition));
-        }
-    }
-    let records: Vec<Record> = keys
-        .iter()
-        .map(|(group, topic, p)| offset_tombstone(group, topic, *p))
-        .collect();
-    coordinator.out.counters.offset_deletions += records.len() as u64;
-    for chunk in records.chunks(TOMBSTONES_PER_APPEND) {
-        coordinator.out.append(chunk.to_vec(), NextStep::Nothing);
-    }
-}
-
-fn append_or_answer(
-    coordinator: &mut GroupCoordinator,
-    token: Token,
-    records: Vec<Record>,
-    response: Response,
-) {
-    if records.is_empty() {
-        coordinator.out.respond(token, response);
-    } else {
-        coordinator
-            .out
-            .append(records, NextStep::Answer { token, response });
-    }
 }

@@ -12,13 +12,15 @@ use crate::group::coordinator::GroupCoordinator;
 use crate::group::group::{Group, GroupState};
 use crate::group::offsets::Committed;
 use crate::group::outbox::Outbox;
-use crate::group::record::{GroupKind, Record};
+use crate::group::record::GroupKind;
 
-use super::delete::{TOMBSTONES_PER_APPEND, offset_tombstone, push_group_tombstones};
+use super::{delete, tombstones};
 
 /// Groups per step, so that a sweep over very many groups does not delay requests. A guess: some
 /// milliseconds.
 const GROUPS_PER_STEP: usize = 1_000;
+/// Offsets after which a step takes no further group. A guess: some milliseconds.
+const OFFSETS_PER_STEP: usize = 10_000;
 /// Pause between steps of a sweep, in which requests are served.
 const STEP_PAUSE_MS: i64 = 10;
 
@@ -66,23 +68,26 @@ pub(in crate::group) fn sweep_if_due(coordinator: &mut GroupCoordinator) {
     let mut ids: Vec<Arc<str>> = classic.take(GROUPS_PER_STEP).map(|(id, _)| id.clone()).collect();
     ids.extend(modern.take(GROUPS_PER_STEP).map(|(id, _)| id.clone()));
     ids.sort();
-    ids.truncate(GROUPS_PER_STEP);
-    for id in &ids {
-        expire(coordinator, id);
+    let mut offset_count = 0;
+    for (group_count, id) in (1..).zip(ids) {
+        let topics = coordinator.offsets.committed().topics_of(&id);
+        offset_count += topics.map(|(_, partitions)| partitions.len()).sum::<usize>();
+        expire(coordinator, &id);
+        if GROUPS_PER_STEP == group_count || offset_count >= OFFSETS_PER_STEP {
+            coordinator.sweep.after = Some(id);
+            coordinator.sweep.next = Some(coordinator.out.deadline(STEP_PAUSE_MS));
+            return;
+        }
     }
-    if ids.len() == GROUPS_PER_STEP {
-        coordinator.sweep.after = ids.into_iter().next_back();
-        coordinator.sweep.next = Some(coordinator.out.deadline(STEP_PAUSE_MS));
-    } else {
-        coordinator.sweep.next = Some(next_sweep(&coordinator.out));
-    }
+    coordinator.sweep.next = Some(next_sweep(&coordinator.out));
 }
 
-fn expire(coordinator: &mut GroupCoordinator, id: &Arc<str>) {
+/// If an append fails, the next sweep finds the same offsets again.
+fn expire(coordinator: &mut GroupCoordinator, id: &str) {
     let Some(upkeep) = Upkeep::of(coordinator, id) else {
         return;
     };
-    let mut records: Vec<Record> = Vec::new();
+    let mut expired = Vec::new();
     let mut all_expired = true;
     let expires = &upkeep.expires;
     for (topic, partitions) in coordinator.offsets.committed().topics_of(id) {
@@ -93,7 +98,7 @@ fn expire(coordinator: &mut GroupCoordinator, id: &Arc<str>) {
                     || coordinator.out.appends.has_offset_in_flight(id, topic, partition)
             };
             if !kept && is_expired(expires, committed, &coordinator.out) && !in_use() {
-                records.push(offset_tombstone(id, topic, partition));
+                expired.push((id, topic, partition));
             } else {
                 all_expired = false;
             }
@@ -101,7 +106,7 @@ fn expire(coordinator: &mut GroupCoordinator, id: &Arc<str>) {
     }
     let (is_unused, is_logged) = (upkeep.is_unused, upkeep.is_logged);
     drop(upkeep);
-    coordinator.out.counters.offset_expirations += records.len() as u64;
+    coordinator.out.counters.offset_expirations += expired.len() as u64;
 
     let ends = all_expired
         && is_unused
@@ -110,14 +115,9 @@ fn expire(coordinator: &mut GroupCoordinator, id: &Arc<str>) {
     if ends && !is_logged {
         return coordinator.remove_if_unused(id);
     }
-    if ends {
-        records.clear(); // the next call adds the same partitions, and then the group
-        push_group_tombstones(coordinator, id, &mut records);
-        coordinator.out.append(records, NextStep::Nothing);
-        return;
-    }
-    for chunk in records.chunks(TOMBSTONES_PER_APPEND) {
-        coordinator.out.append(chunk.to_vec(), NextStep::Nothing);
+    match ends {
+        true => delete::begin_deletion(coordinator, id, NextStep::Nothing),
+        false => tombstones::append_all(&mut coordinator.out, expired.into_iter()),
     }
 }
 
@@ -168,6 +168,7 @@ enum Expires {
 
 fn rule_for(group: &Group) -> Expires {
     match group.state() {
+        GroupState::Dead => Expires::Never,
         // the group never had members: its consumer assigns partitions itself
         _ if group.protocol_type.is_none() => Expires::SinceCommit,
         GroupState::Empty => Expires::SinceEmpty(group.state_since),
@@ -175,10 +176,9 @@ fn rule_for(group: &Group) -> Expires {
         GroupState::Stable if group.is_consumer_group() && group.knows_subscribed_topics() => {
             Expires::SinceCommit
         }
-        GroupState::Stable
-        | GroupState::PreparingRebalance
-        | GroupState::CompletingRebalance
-        | GroupState::Dead => Expires::Never,
+        GroupState::Stable | GroupState::PreparingRebalance | GroupState::CompletingRebalance => {
+            Expires::Never
+        }
     }
 }
 

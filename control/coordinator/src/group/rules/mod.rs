@@ -4,6 +4,7 @@
 pub(super) mod admin;
 pub(super) mod commit;
 pub(super) mod delete;
+pub(super) mod deleted_topics;
 pub(super) mod expiry;
 pub(super) mod fetch;
 pub(super) mod heartbeat;
@@ -12,3 +13,4 @@ pub(super) mod leave;
 mod mirrored;
 pub(super) mod rebalance;
 pub(super) mod sync;
+mod tombstones;
