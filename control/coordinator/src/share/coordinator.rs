@@ -7,12 +7,20 @@ use std::sync::Arc;
 use metadata::controller::InternalTopic;
 use metadata::image::{ClusterImage, Delta};
 use types::{ErrorCode, LeaderEpoch, ProducerId};
+use uuid::Uuid;
 
 use super::record::{self, Record};
 use super::state::{Progress, Request, Response, ShareKey};
 use crate::phase::Phase;
 use crate::planted::{self, Bug};
+use crate::timers::Timers;
 use crate::{Action, Coordinator, Event, MonotonicMs, Now, RecordError, Ticket, Token, TransactionResult};
+
+/// Pause before the progress on a deleted topic is deleted again, in case an append has failed. A guess.
+const REPEAT_PAUSE_MS: i64 = 5_000;
+
+/// How long loaded progress waits for an unknown topic. The metadata of this broker may be behind. A guess: many broker sessions.
+const UNKNOWN_TOPIC_TIMEOUT_MS: i64 = 3_600_000;
 
 #[derive(Default)]
 struct Entry {
@@ -33,6 +41,8 @@ struct Pending {
 pub struct ShareCoordinator {
     phase: Phase,
     entries: BTreeMap<ShareKey, Entry>,
+    /// When the progress on each topic that no longer exists is deleted.
+    deletions: Timers<Uuid>,
     pending: VecDeque<Pending>,
     last_ticket: u64,
     actions: VecDeque<Action<Response>>,
@@ -43,6 +53,7 @@ impl Default for ShareCoordinator {
         ShareCoordinator {
             phase: Phase::Loading,
             entries: BTreeMap::new(),
+            deletions: Timers::default(),
             pending: VecDeque::new(),
             last_ticket: 0,
             actions: VecDeque::new(),
@@ -80,8 +91,15 @@ impl Coordinator for ShareCoordinator {
 
     fn replay_marker(&mut self, _: ProducerId, _: TransactionResult) {}
 
-    fn loaded(&mut self, _: Now, _: &Arc<ClusterImage>, _: LeaderEpoch) {
+    /// A topic may have been deleted while the partition had no coordinator. Its progress would stay for ever.
+    fn loaded(&mut self, now: Now, image: &Arc<ClusterImage>, _: LeaderEpoch) {
         self.phase = Phase::Active;
+        let deadline = now.monotonic.after_ms(UNKNOWN_TOPIC_TIMEOUT_MS);
+        for key in self.entries.keys() {
+            if image.topic(key.topic_id).is_none() {
+                self.deletions.set(key.topic_id, deadline);
+            }
+        }
     }
 
     fn handle(&mut self, now: Now, event: Event<Request>) {
@@ -116,17 +134,21 @@ impl Coordinator for ShareCoordinator {
             Event::TransactionEnded { .. } | Event::Tick => {}
             Event::Reply(never) => match never {},
         }
+        while let Some(topic_id) = self.deletions.pop_due(now.monotonic) {
+            self.delete_topic(now, topic_id);
+        }
     }
 
     /// Deletes the progress on deleted topics.
     fn on_image(&mut self, now: Now, _: &Arc<ClusterImage>, delta: &Delta) {
-        if self.phase != Phase::Active || delta.topics_deleted.is_empty() {
+        if self.phase != Phase::Active {
             return;
         }
-        let is_gone = |key: &&ShareKey| delta.topics_deleted.contains_key(&key.topic_id);
-        let gone: Vec<ShareKey> = self.entries.keys().filter(is_gone).cloned().collect();
-        for key in gone {
-            self.append(now, key, None, None);
+        for topic_id in delta.topics_deleted.keys() {
+            self.delete_topic(now, *topic_id);
+        }
+        for topic_id in delta.topics.keys() {
+            self.deletions.cancel(topic_id);
         }
     }
 
@@ -135,7 +157,7 @@ impl Coordinator for ShareCoordinator {
     }
 
     fn next_deadline(&self) -> Option<MonotonicMs> {
-        None
+        self.deletions.next_deadline()
     }
 
     fn unload(&mut self) {
@@ -145,15 +167,35 @@ impl Coordinator for ShareCoordinator {
         for mut pending in std::mem::take(&mut self.pending) {
             self.refuse(&mut pending, ErrorCode::NotCoordinator);
         }
+        self.deletions.clear();
         self.entries.clear();
     }
 }
 
 impl ShareCoordinator {
-    /// The stored progress of all groups.
+    /// The stored progress of all groups, ordered by topic, group and partition.
     pub fn progress(&self) -> impl Iterator<Item = (&ShareKey, &Progress)> {
         let entries = self.entries.iter();
         entries.filter_map(|(key, entry)| Some((key, entry.committed.as_ref()?)))
+    }
+
+    /// Deletes the progress of all groups on a topic, and looks again later until none is left.
+    fn delete_topic(&mut self, now: Now, topic_id: Uuid) {
+        let first = ShareKey {
+            group: Arc::default(),
+            topic_id,
+            partition: i32::MIN,
+        };
+        let entries = self.entries.range(first..);
+        let mut entries = entries.take_while(|(key, _)| key.topic_id == topic_id).peekable();
+        if entries.peek().is_some() {
+            self.deletions
+                .set(topic_id, now.monotonic.after_ms(REPEAT_PAUSE_MS));
+        }
+        let idle = entries.filter(|(_, entry)| !entry.is_changing);
+        for key in Vec::from_iter(idle.map(|(key, _)| key.clone())) {
+            self.append(now, key, None, None);
+        }
     }
 
     fn respond(&mut self, token: Token, response: Response) {

@@ -1,5 +1,6 @@
 //! The stored progress of a share group on one partition.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -10,11 +11,24 @@ pub use wire::messages::StateBatch;
 
 wire::structures! {
     /// A group's progress on a partition is one key.
-    #[derive(Eq, PartialOrd, Ord, Hash)]
+    #[derive(Eq, Hash)]
     pub struct ShareKey {
         group: Arc<str>,
         topic_id: Uuid,
         partition: i32,
+    }
+}
+
+/// The topic comes first, so that the keys of a deleted topic are one range.
+impl Ord for ShareKey {
+    fn cmp(&self, other: &Self) -> Ordering {
+        (self.topic_id, &self.group, self.partition).cmp(&(other.topic_id, &other.group, other.partition))
+    }
+}
+
+impl PartialOrd for ShareKey {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
     }
 }
 

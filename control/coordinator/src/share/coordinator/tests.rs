@@ -1,9 +1,10 @@
 use metadata::image::ClusterImage;
+use metadata::record::TopicRecord;
 use uuid::Uuid;
 
 use super::*;
 use crate::share::state::{StateBatch, StateWrite};
-use crate::{EncodedRecord, RequestContext};
+use crate::{AppendFailure, EncodedRecord, RequestContext};
 
 fn key() -> ShareKey {
     ShareKey {
@@ -138,4 +139,40 @@ fn the_last_record_has_all_progress() {
         ask(&mut next, &mut log, Request::Summary { key: key() }),
         Ok(progress)
     );
+}
+
+/// Breaks in production: progress on deleted topics fills the memory, or a broker with old metadata deletes that on a new topic.
+#[test]
+fn progress_without_a_topic_is_deleted_despite_a_failed_append() {
+    let mut log = Vec::new();
+    begin(&mut load(&[]), &mut log, 1).unwrap();
+
+    let mut behind = load(&log);
+    let created = TopicRecord {
+        name: "orders".into(),
+        topic_id: key().topic_id,
+        ..TopicRecord::default()
+    };
+    let (image, delta) = ClusterImage::empty("cluster").apply(&[created.into()]).unwrap();
+    behind.on_image(Now::default(), &image.into(), &delta);
+    assert_eq!((behind.poll_action(), behind.next_deadline()), (None, None));
+
+    let mut coordinator = load(&log);
+    let mut failures = vec![AppendFailure::NotEnoughReplicas];
+    for left in [1, 0, 0] {
+        let now = Now {
+            monotonic: coordinator.next_deadline().unwrap(),
+            ..Now::default()
+        };
+        coordinator.handle(now, Event::Tick);
+        if let Some(Action::Append { ticket, .. }) = coordinator.poll_action() {
+            let outcome = match failures.pop() {
+                Some(failure) => Event::AppendFailed { ticket, failure },
+                None => Event::Committed { up_to: ticket },
+            };
+            coordinator.handle(now, outcome);
+        }
+        assert_eq!(coordinator.progress().count(), left);
+    }
+    assert_eq!(coordinator.next_deadline(), None);
 }
