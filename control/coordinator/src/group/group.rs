@@ -289,6 +289,10 @@ impl Group {
         if self.is_leader(member_id) {
             self.leader = self.members.keys().next().cloned();
         }
+        if self.members.is_empty() {
+            // An empty group stays as long as its offsets, and emptied collections keep their memory.
+            (self.members, self.static_members, self.supported_protocols) = Default::default();
+        }
         Some(member)
     }
 

@@ -7,11 +7,12 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use types::ErrorCode;
+use types::{ErrorCode, Timestamp};
 
 use super::appends::NextStep;
 use super::cluster::Cluster;
 use super::consumer::group::ConsumerGroup;
+use super::consumer::subscription::TopicsVersion;
 use super::consumer::{self, upkeep};
 use super::coordinator::GroupCoordinator;
 use super::group::{Group, GroupState};
@@ -33,8 +34,7 @@ pub(super) struct ModernGroup {
     pub(super) state: ConsumerGroup,
     /// Being deleted: its tombstones are appended but not committed.
     pub(super) is_dead: bool,
-    /// Offset of the metadata with which the subscribed topics were last compared.
-    pub(super) checked_version: i64,
+    pub(super) checked: Checked,
     pub(super) streams: streams::Memory,
     pub(super) history: RebalanceHistory,
     /// Epochs that are not committed yet, with their beginnings and causes.
@@ -53,12 +53,21 @@ pub(super) struct ModernGroup {
     waiting: VecDeque<(Token, RequestContext, Request)>,
 }
 
+/// When the parts of a group that follow from its topics were last found up to date. One request does that work for all members.
+#[derive(Default)]
+pub(super) struct Checked {
+    pub(super) metadata_hash: Option<TopicsVersion>,
+    pub(super) share_partitions: Option<TopicsVersion>,
+    /// [`Cluster::names_version`] and the time of the last match of all patterns.
+    pub(super) patterns: Option<(i64, Timestamp)>,
+}
+
 impl ModernGroup {
     pub(super) fn new(state: ConsumerGroup) -> ModernGroup {
         ModernGroup {
             state,
             is_dead: false,
-            checked_version: -1,
+            checked: Checked::default(),
             streams: streams::Memory::default(),
             history: RebalanceHistory::default(),
             begun: Vec::new(),
@@ -248,6 +257,11 @@ impl GroupCoordinator {
         for (token, response) in group.answers.drain(..) {
             self.out.respond(token, response);
         }
+        if group.state.members().is_empty() {
+            // An empty group stays as long as its offsets, and emptied collections keep their memory.
+            (group.begun, group.reverts, group.answers, group.streams) = Default::default();
+            group.waiting.shrink_to_fit();
+        }
         self.handle_waiting(id);
     }
 
@@ -259,10 +273,12 @@ impl GroupCoordinator {
         group.is_appended = false;
         group.is_late = false;
         group.begun.clear();
+        let mut reverted_members = Vec::new();
         while let Some(record) = group.reverts.pop() {
+            reverted_members.extend(record.member_id().cloned());
             group.state.apply(record);
         }
-        group.checked_version = -1;
+        group.checked = Checked::default();
         for (token, response) in group.answers.drain(..) {
             self.out.respond(token, refuse::response(response, code));
         }
@@ -275,7 +291,9 @@ impl GroupCoordinator {
             }
             return;
         }
-        upkeep::start_missing_timers(&group.state, &mut self.out);
+        for member in &reverted_members {
+            upkeep::start_missing_timers_of(&group.state, &mut self.out, member);
+        }
         self.handle_waiting(id);
         self.remove_modern_if_unused(id);
     }
@@ -336,7 +354,7 @@ impl GroupCoordinator {
             !group.has_changes()
                 && group.answers.is_empty()
                 && group.waiting.is_empty()
-                && group.state == ConsumerGroup::new(group.state.id().clone(), group.state.kind)
+                && group.state.is_new()
         });
         if is_unused {
             self.modern.remove(id);

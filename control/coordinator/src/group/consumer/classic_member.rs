@@ -4,6 +4,7 @@
 //! have, and a heartbeat with REBALANCE_IN_PROGRESS makes it join again. The partitions that it then names, or names no
 //! more, are what it has given up.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use metadata::image::ClusterImage;
@@ -17,7 +18,7 @@ use wire::messages::{
 
 use super::heartbeat::{names, reconcile};
 use super::leave;
-use super::subscription::topic_ids;
+use super::subscription::subscribed_among;
 use super::target;
 use crate::group::cluster::Cluster;
 use crate::group::config::MigrationPolicy;
@@ -160,15 +161,14 @@ fn admit(
 
 /// Whether the classic members still have a protocol in common, for the day when only they are left.
 fn has_common_protocol(group: &ModernGroup, request: &JoinGroupRequest) -> bool {
-    let members = group.state.members().iter();
-    let others: Vec<&ClassicMember> = members
-        .filter(|(id, _)| ***id != *request.member_id)
-        .filter_map(|(_, member)| member.classic.as_ref())
-        .collect();
-    request.protocols.iter().any(|wanted| {
-        let supports = |member: &&ClassicMember| member.protocols.iter().any(|has| has.name == wanted.name);
-        others.iter().all(supports)
-    })
+    let index = group.state.index();
+    let own = group.state.member(&request.member_id);
+    let own = own.and_then(|(_, member)| member.classic.as_ref());
+    let own_protocols = own.iter().flat_map(|own| &own.protocols);
+    let own_names: BTreeSet<&str> = own_protocols.map(|protocol| protocol.name.as_str()).collect();
+    let other_count = index.classic_member_count - usize::from(own.is_some());
+    let mut names = request.protocols.iter().map(|wanted| wanted.name.as_str());
+    names.any(|name| index.classic_protocols.get(name) >= other_count + usize::from(own_names.contains(name)))
 }
 
 fn owned_partitions(subscription: &Subscription, image: &ClusterImage) -> TopicPartitions {
@@ -313,7 +313,12 @@ fn can_get_more(group: &ModernGroup, id: &Arc<str>, current: &CurrentAssignment,
     let Some((_, member)) = group.state.member(id) else {
         return false;
     };
-    let subscribed = topic_ids(&group.state, member, &cluster.image);
+    let subscribed = subscribed_among(
+        &group.state,
+        member,
+        &cluster.image,
+        group.state.target(id).keys(),
+    );
     let has = names(current);
     group.state.target(id).iter().any(|(topic, partitions)| {
         subscribed.contains(topic)
@@ -341,7 +346,7 @@ fn expect_join(group: &ModernGroup, out: &mut Outbox, id: &Arc<str>) {
 /// Removes members of both protocols: an administrator may name any.
 pub(in crate::group) fn leave(coordinator: &mut GroupCoordinator, token: Token, request: LeaveGroupRequest) {
     coordinator.with_modern(&request.group_id, |group, out, cluster| {
-        let mut leaving = Vec::new();
+        let mut leaving = BTreeSet::new();
         let mut trigger = None;
         let mut members = Vec::with_capacity(request.members.len());
         for identity in request.members {
@@ -351,16 +356,16 @@ pub(in crate::group) fn leave(coordinator: &mut GroupCoordinator, token: Token, 
                 group_instance_id: identity.group_instance_id,
                 error_code: found.as_ref().err().copied().unwrap_or_default(),
             });
-            if let Some(id) = found.ok().filter(|id| !leaving.contains(id)) {
+            if let Ok(id) = found {
                 let reason = identity.reason.as_deref();
                 trigger.get_or_insert_with(|| {
                     Trigger::by_assigned(&group.state, &id, Cause::MemberLeft, reason)
                 });
-                leaving.push(id);
+                leaving.insert(id);
             }
         }
         if let Some(trigger) = trigger {
-            leave::remove(group, out, cluster, &leaving, trigger);
+            leave::remove(group, out, cluster, &Vec::from_iter(leaving), trigger);
         }
         let answer = LeaveGroupResponse {
             members,

@@ -249,13 +249,7 @@ pub(in crate::group) fn downgrade_if_due(coordinator: &mut GroupCoordinator, id:
     let Some(group) = coordinator.modern.get_mut(id) else {
         return;
     };
-    if group.is_dead
-        || !group
-            .state
-            .members()
-            .values()
-            .all(|member| member.classic.is_some())
-    {
+    if group.is_dead || group.state.index().classic_member_count < group.state.members().len() {
         return;
     }
     if let Some(classic) = group.take_replaced() {
@@ -367,6 +361,9 @@ pub(in crate::group) fn downgrade_failed(
     }
     coordinator.modern.insert(id.clone(), downgrade.former);
     coordinator.modern_failed(&id, code);
+    if let Some(group) = coordinator.modern.get(&id) {
+        upkeep::start_missing_timers(&group.state, &mut coordinator.out);
+    }
 }
 
 impl MigrationPolicy {

@@ -7,6 +7,7 @@ use hashbrown::HashMap;
 use types::Timestamp;
 use uuid::Uuid;
 
+use super::index::MemberIndex;
 use crate::group::record::{
     ConsumerGroupRecord, ConsumerMember, CurrentAssignment, GroupEpoch, GroupKind, MemberState, Record,
     ResolvedPattern, SharePartitions, TargetEpoch, TopicPartitions, Topology,
@@ -21,7 +22,6 @@ pub(in crate::group) const LEFT_FOR_A_WHILE: i32 = -2;
 
 /// Invariants: `owners` has every partition that a member has or has to give up; `static_members` has every member
 /// with an instance id.
-#[derive(Clone, Debug, PartialEq)]
 pub(in crate::group) struct ConsumerGroup {
     id: Arc<str>,
     pub(in crate::group) kind: GroupKind,
@@ -36,6 +36,18 @@ pub(in crate::group) struct ConsumerGroup {
     owners: HashMap<(Uuid, i32), Arc<str>>,
     share_partitions: SharePartitions,
     topology: Option<Topology>,
+    index: MemberIndex,
+    revisions: Revisions,
+}
+
+/// Numbers that grow with each change, also with one that takes another back. A result that was derived from the group stays valid
+/// while they are the same.
+#[derive(Copy, Clone, Debug, Default, PartialEq, Eq)]
+pub(in crate::group) struct Revisions {
+    /// Changes of the set of subscribed topics, and of the topology.
+    pub(in crate::group) topics: u64,
+    /// Changes of the endpoints of a streams group, and of their tasks.
+    endpoints: u64,
 }
 
 /// States of a consumer group, by Kafka's names.
@@ -83,6 +95,8 @@ impl ConsumerGroup {
             owners: HashMap::new(),
             share_partitions: SharePartitions::new(),
             topology: None,
+            index: MemberIndex::default(),
+            revisions: Revisions::default(),
         }
     }
 
@@ -91,6 +105,18 @@ impl ConsumerGroup {
     /// Compaction may have removed earlier records of the log, so a tombstone can name what was never there, and a
     /// member can get a partition before the record in which its former owner gives it up.
     pub(in crate::group) fn apply(&mut self, record: ConsumerGroupRecord) -> ConsumerGroupRecord {
+        self.count_if_stable(record.member_id(), -1);
+        let revert = self.replace(record);
+        self.count_if_stable(revert.member_id(), 1);
+        if self.has_no_member_records() {
+            // An empty group stays as long as its offsets, and emptied collections keep their memory.
+            (self.members, self.current, self.targets, self.patterns) = Default::default();
+            (self.static_members, self.owners, self.index) = Default::default();
+        }
+        revert
+    }
+
+    fn replace(&mut self, record: ConsumerGroupRecord) -> ConsumerGroupRecord {
         match record {
             ConsumerGroupRecord::Group(value) => {
                 let value = value.unwrap_or_else(|| GroupEpoch {
@@ -107,16 +133,7 @@ impl ConsumerGroup {
                 ConsumerGroupRecord::TargetEpoch(Some(std::mem::replace(&mut self.target_epoch, value)))
             }
             ConsumerGroupRecord::Member(id, value) => {
-                let instance_id = value.as_ref().and_then(|member| member.instance_id.clone());
-                let before = set(&mut self.members, &id, value);
-                if let Some(instance_id) = before.as_ref().and_then(|member| member.instance_id.as_ref())
-                    && self.static_members.get(instance_id) == Some(&id)
-                {
-                    self.static_members.remove(instance_id);
-                }
-                if let Some(instance_id) = instance_id {
-                    self.static_members.insert(instance_id, id.clone());
-                }
+                let before = self.replace_member(&id, value);
                 ConsumerGroupRecord::Member(id, before)
             }
             ConsumerGroupRecord::Target(id, value) => {
@@ -124,24 +141,11 @@ impl ConsumerGroup {
                 ConsumerGroupRecord::Target(id, before)
             }
             ConsumerGroupRecord::Current(id, value) => {
-                let before = self.current.remove(&id);
-                for partition in before.iter().flat_map(had) {
-                    if self.owners.get(&partition) == Some(&id) {
-                        self.owners.remove(&partition);
-                    }
-                }
-                for partition in value
-                    .iter()
-                    .filter(|_| self.kind == GroupKind::Consumer)
-                    .flat_map(had)
-                {
-                    self.owners.insert(partition, id.clone());
-                }
-                set(&mut self.current, &id, value);
+                let before = self.replace_current(&id, value);
                 ConsumerGroupRecord::Current(id, before)
             }
             ConsumerGroupRecord::Pattern(pattern, value) => {
-                let before = set(&mut self.patterns, &pattern, value);
+                let before = self.replace_pattern(&pattern, value);
                 ConsumerGroupRecord::Pattern(pattern, before)
             }
             ConsumerGroupRecord::SharePartitions(value) => {
@@ -149,9 +153,130 @@ impl ConsumerGroup {
                 ConsumerGroupRecord::SharePartitions(Some(before))
             }
             ConsumerGroupRecord::Topology(value) => {
+                self.revisions.topics += 1;
                 ConsumerGroupRecord::Topology(std::mem::replace(&mut self.topology, value))
             }
         }
+    }
+
+    fn replace_member(&mut self, id: &Arc<str>, value: Option<ConsumerMember>) -> Option<ConsumerMember> {
+        let before = self.members.remove(id);
+        if let Some(instance_id) = before.as_ref().and_then(|member| member.instance_id.as_ref())
+            && self.static_members.get(instance_id) == Some(id)
+        {
+            self.static_members.remove(instance_id);
+        }
+        if let Some(instance_id) = value.as_ref().and_then(|member| member.instance_id.clone()) {
+            self.static_members.insert(instance_id, id.clone());
+        }
+        // The new state counts first, so that a topic of both never leaves the index.
+        for (member, change) in [(&value, 1), (&before, -1)] {
+            let Some(member) = member else { continue };
+            self.revisions.topics += u64::from(self.index.count_member(member, change));
+            if let Some(pattern) = &member.subscribed_topic_regex {
+                self.index_pattern(pattern);
+            }
+        }
+        self.revisions.endpoints += u64::from(endpoint(before.as_ref()) != endpoint(value.as_ref()));
+        set(&mut self.members, id, value);
+        before
+    }
+
+    fn replace_current(
+        &mut self,
+        id: &Arc<str>,
+        value: Option<CurrentAssignment>,
+    ) -> Option<CurrentAssignment> {
+        let before = self.current.remove(id);
+        match self.kind {
+            GroupKind::Consumer => {
+                for partition in before.iter().flat_map(had) {
+                    if self.owners.get(&partition) == Some(id) {
+                        self.owners.remove(&partition);
+                    }
+                }
+                self.owners.extend(
+                    value
+                        .iter()
+                        .flat_map(had)
+                        .map(|partition| (partition, id.clone())),
+                );
+            }
+            GroupKind::Streams => {
+                for task in before.iter().flat_map(had) {
+                    self.index.task_holders.remove(&(task, id.clone()));
+                }
+                self.index
+                    .task_holders
+                    .extend(value.iter().flat_map(had).map(|task| (task, id.clone())));
+            }
+            GroupKind::Share => {}
+        }
+        if endpoint(self.members.get(id)).is_some() {
+            let [old, new] =
+                [&before, &value].map(|current| current.as_ref().map(|current| &current.assigned));
+            self.revisions.endpoints += u64::from(old != new);
+        }
+        set(&mut self.current, id, value);
+        before
+    }
+
+    fn replace_pattern(
+        &mut self,
+        pattern: &Arc<str>,
+        value: Option<ResolvedPattern>,
+    ) -> Option<ResolvedPattern> {
+        for (resolved, change) in [(value.as_ref(), 1), (self.patterns.get(pattern), -1)] {
+            if let Some(resolved) = resolved {
+                self.revisions.topics += u64::from(self.index.count_topics(&resolved.topics, change));
+            }
+        }
+        let before = set(&mut self.patterns, pattern, value);
+        self.index_pattern(pattern);
+        before
+    }
+
+    fn index_pattern(&mut self, pattern: &Arc<str>) {
+        let has_members = self.index.patterns.get(pattern) > 0;
+        match has_members == self.patterns.contains_key(pattern) {
+            true => self.index.unsettled_patterns.remove(pattern),
+            false => self.index.unsettled_patterns.insert(pattern.clone()),
+        };
+    }
+
+    fn count_if_stable(&mut self, id: Option<&Arc<str>>, change: isize) {
+        if let Some(id) = id
+            && let Some(current) = self.current.get(id)
+            && current.state == MemberState::Stable
+            && self.members.contains_key(id)
+        {
+            self.index.stable_epochs.add(current.epoch, change);
+        }
+    }
+
+    fn has_no_member_records(&self) -> bool {
+        self.members.is_empty()
+            && self.current.is_empty()
+            && self.targets.is_empty()
+            && self.patterns.is_empty()
+    }
+
+    /// Whether the group is as [`ConsumerGroup::new`] has made it.
+    pub(in crate::group) fn is_new(&self) -> bool {
+        let new = ConsumerGroup::new(self.id.clone(), self.kind);
+        self.has_no_member_records()
+            && self.epoch == new.epoch
+            && self.target_epoch == new.target_epoch
+            && self.share_partitions.is_empty()
+            && self.topology.is_none()
+    }
+
+    pub(super) fn index(&self) -> &MemberIndex {
+        &self.index
+    }
+
+    pub(in crate::group) fn revisions(&self) -> Revisions {
+        self.revisions
     }
 
     pub(in crate::group) fn id(&self) -> &Arc<str> {
@@ -175,13 +300,15 @@ impl ConsumerGroup {
         self.current.get(id).cloned().unwrap_or_default()
     }
 
-    /// Whether the member has the partition, or has to give it up.
-    pub(in crate::group) fn has(&self, id: &str, topic: &Uuid, partition: i32) -> bool {
-        let current = self.current.get(id).into_iter();
-        current
-            .flat_map(|current| [&current.assigned, &current.pending_revocation])
-            .filter_map(|topics| topics.get(topic))
-            .any(|partitions| partitions.contains_key(&partition))
+    /// The members of a streams group that have the task, or have to give it up.
+    pub(in crate::group) fn holders(
+        &self,
+        task: (Uuid, i32),
+    ) -> impl Iterator<Item = (&Arc<str>, &ConsumerMember)> {
+        let holders = self.index.task_holders.range((task, Arc::default())..);
+        holders
+            .take_while(move |(found, _)| *found == task)
+            .filter_map(|(_, id)| self.member(id))
     }
 
     pub(in crate::group) fn target(&self, id: &str) -> &TopicPartitions {
@@ -231,11 +358,14 @@ impl ConsumerGroup {
         })
     }
 
+    fn have_all_their_targets(&self) -> bool {
+        self.index.stable_epochs.get(&self.target_epoch.epoch) == self.members.len()
+    }
+
     /// Whether all members have what the group epoch gives them. Share groups are stable before.
     pub(in crate::group) fn is_reconciled(&self) -> bool {
         self.members.is_empty()
-            || self.epoch.epoch == self.target_epoch.epoch
-                && self.members.keys().all(|id| self.has_target(id))
+            || self.epoch.epoch == self.target_epoch.epoch && self.have_all_their_targets()
     }
 
     pub(in crate::group) fn state(&self) -> ConsumerGroupState {
@@ -245,7 +375,7 @@ impl ConsumerGroup {
             ConsumerGroupState::Stable // its members never have to give up a partition first
         } else if self.epoch.epoch > self.target_epoch.epoch {
             ConsumerGroupState::Assigning
-        } else if self.members.keys().all(|id| self.has_target(id)) {
+        } else if self.have_all_their_targets() {
             ConsumerGroupState::Stable
         } else {
             ConsumerGroupState::Reconciling
@@ -265,39 +395,26 @@ impl ConsumerGroup {
             .collect()
     }
 
+    /// Topics that any member subscribes to, by name or by a pattern.
+    pub(in crate::group) fn all_subscribed_topics(&self) -> impl Iterator<Item = &str> {
+        self.index.topics.keys().map(|topic| &**topic)
+    }
+
+    /// Topics that the members of a streams group read.
+    fn topology_inputs(&self) -> impl Iterator<Item = &str> {
+        let running = self.topology.iter().filter(|_| !self.members.is_empty());
+        running
+            .flat_map(|topology| &topology.subtopologies)
+            .flat_map(|subtopology| subtopology.inputs())
+    }
+
     /// Topics that the members read. A topic may come several times.
     pub(in crate::group) fn input_topics(&self) -> impl Iterator<Item = &str> {
-        let named = self
-            .members
-            .values()
-            .flat_map(|member| member.subscribed_topic_names.iter());
-        let matched = self.patterns.values().flat_map(|resolved| &resolved.topics);
-        let running = self.topology.iter().filter(|_| !self.members.is_empty());
-        let sources = running
-            .flat_map(|topology| &topology.subtopologies)
-            .flat_map(|subtopology| {
-                let repartitioned = subtopology
-                    .repartition_source_topics
-                    .iter()
-                    .map(|topic| &topic.name);
-                subtopology.source_topics.iter().chain(repartitioned)
-            });
-        named.chain(matched).chain(sources).map(String::as_str)
+        self.all_subscribed_topics().chain(self.topology_inputs())
     }
 
     pub(in crate::group) fn is_subscribed_to(&self, topic: &str) -> bool {
-        let has = |topics: &BTreeSet<String>| topics.contains(topic);
-        let is_input = |topology: &Topology| {
-            let mut subtopologies = topology.subtopologies.iter();
-            subtopologies.any(|subtopology| subtopology.inputs().any(|input| input == topic))
-        };
-        if !self.members.is_empty() && self.topology.as_ref().is_some_and(is_input) {
-            return true;
-        }
-        self.members
-            .values()
-            .any(|member| has(&member.subscribed_topic_names))
-            || self.patterns.values().any(|resolved| has(&resolved.topics))
+        self.index.topics.get(topic) > 0 || self.topology_inputs().any(|input| input == topic)
     }
 
     /// Tombstones for all records of the group, in an order that leaves a valid group after each of them.
@@ -336,6 +453,24 @@ impl ConsumerGroup {
 
     #[cfg(test)]
     pub(in crate::group) fn assert_invariants(&self) {
+        let mut rebuilt = ConsumerGroup::new(self.id.clone(), self.kind);
+        for (pattern, resolved) in &self.patterns {
+            rebuilt.apply(ConsumerGroupRecord::Pattern(
+                pattern.clone(),
+                Some(resolved.clone()),
+            ));
+        }
+        for (id, current) in &self.current {
+            rebuilt.apply(ConsumerGroupRecord::Current(id.clone(), Some(current.clone())));
+        }
+        for (id, member) in &self.members {
+            rebuilt.apply(ConsumerGroupRecord::Member(id.clone(), Some(member.clone())));
+        }
+        assert_eq!(self.index, rebuilt.index, "{}", self.id);
+        assert_eq!(
+            self.have_all_their_targets(),
+            self.members.keys().all(|id| self.has_target(id))
+        );
         if self.kind != GroupKind::Consumer {
             return assert!(self.owners.is_empty(), "{}", self.id);
         }
@@ -355,6 +490,10 @@ fn set<K: Clone + Ord, V>(map: &mut BTreeMap<K, V>, key: &K, value: Option<V>) -
         Some(value) => map.insert(key.clone(), value),
         None => map.remove(key),
     }
+}
+
+fn endpoint(member: Option<&ConsumerMember>) -> Option<&(String, u16)> {
+    member?.streams.as_ref()?.user_endpoint.as_ref()
 }
 
 /// The partitions that the member has or has to give up.

@@ -9,7 +9,7 @@ use wire::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatRespon
 use super::assignor::Assignor;
 use super::group::LEFT_FOR_A_WHILE;
 use super::reconciliation::Reconciliation;
-use super::subscription::topic_ids;
+use super::subscription::subscribed_among;
 use super::target;
 use super::{conversion, leave, pattern};
 use crate::group::cluster::Cluster;
@@ -208,21 +208,22 @@ fn advance(
     sender: &HeartbeatSender<'_>,
 ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
     let id = admit(group, out, sender)?;
-    let former = group.state.member(&id).map(|(_, member)| member.clone());
-    let before = former.clone().unwrap_or_default();
-    let member = updated(&before, context, request);
+    let former = group.state.member(&id).map(|(_, member)| member);
+    let (is_new, blank) = (former.is_none(), ConsumerMember::default());
+    let before = former.unwrap_or(&blank);
+    let member = updated(before, context, request);
     let is_changed = member.subscribed_topic_names != before.subscribed_topic_names
         || member.subscribed_topic_regex != before.subscribed_topic_regex
         || member.server_assignor != before.server_assignor;
-    if former.as_ref() != Some(&member) {
-        group.change(ConsumerGroupRecord::Member(id.clone(), Some(member.clone())));
+    if former != Some(&member) {
+        group.change(ConsumerGroupRecord::Member(id.clone(), Some(member)));
     }
     let has_other_matches = pattern::resolve(group, out.now, cluster, &context.visible_topics);
-    let cause = match former {
+    let cause = match is_new {
         _ if !is_changed && !has_other_matches => None,
-        None => Some(Cause::MemberJoined),
-        Some(_) if is_changed => Some(Cause::SubscriptionChanged),
-        Some(_) => Some(Cause::TopicsChanged),
+        true => Some(Cause::MemberJoined),
+        false if is_changed => Some(Cause::SubscriptionChanged),
+        false => Some(Cause::TopicsChanged),
     };
     let trigger = cause.map(|cause| Trigger::by_assigned(&group.state, &id, cause, None));
     let interval_ms = i64::from(settings.assignment_interval_ms);
@@ -277,7 +278,10 @@ pub(in crate::group) fn reconcile(
     let rebalance_timeout_ms = i64::from(member.rebalance_timeout_ms);
     let subscribed = match group.state.kind {
         GroupKind::Streams => group.state.target(id).keys().copied().collect(),
-        _ => topic_ids(&group.state, member, &cluster.image),
+        _ => {
+            let topics = group.state.target(id).keys().chain(current.assigned.keys());
+            subscribed_among(&group.state, member, &cluster.image, topics)
+        }
     };
     let reconciliation = Reconciliation {
         target_epoch: group.state.target_epoch.epoch,

@@ -109,6 +109,7 @@ fn drop_records(group: &mut ModernGroup, out: &mut Outbox, id: &Arc<str>) {
     group.change(ConsumerGroupRecord::Current(id.clone(), None));
     group.change(ConsumerGroupRecord::Target(id.clone(), None));
     group.change(ConsumerGroupRecord::Member(id.clone(), None));
+    group.streams.forget_member(id);
     out.cancel_session(group.state.id(), id);
     out.timers.cancel(&Timer::Revocation {
         group: group.state.id().clone(),

@@ -19,6 +19,7 @@ pub(super) mod conversion;
 pub(super) mod describe;
 pub(super) mod group;
 pub(super) mod heartbeat;
+mod index;
 pub(super) mod leave;
 pub(super) mod offsets;
 mod pattern;

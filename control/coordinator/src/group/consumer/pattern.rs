@@ -11,21 +11,10 @@ use crate::{NamePattern, Now, VisibleTopics};
 /// Time between two matches of a group's patterns with all topic names. Kafka waits 10 s. A new pattern does not wait.
 const REFRESH_PAUSE_MS: i64 = 1_000;
 
-fn wanted(group: &ModernGroup) -> BTreeSet<Arc<str>> {
-    let members = group.state.members().values();
-    members
-        .filter_map(|member| member.subscribed_topic_regex.clone())
-        .collect()
-}
-
 /// Forgets the patterns that no member has any more. Returns whether there were any.
 pub(super) fn forget_unused(group: &mut ModernGroup) -> bool {
-    let wanted = wanted(group);
-    let unused = group
-        .state
-        .patterns()
-        .keys()
-        .filter(|pattern| !wanted.contains(*pattern));
+    let unsettled = group.state.index().unsettled_patterns.iter();
+    let unused = unsettled.filter(|pattern| group.state.patterns().contains_key(*pattern));
     let unused: Vec<Arc<str>> = unused.cloned().collect();
     let has_some = !unused.is_empty();
     for pattern in unused {
@@ -34,22 +23,25 @@ pub(super) fn forget_unused(group: &mut ModernGroup) -> bool {
     has_some
 }
 
-/// Finds the topics of all patterns of the group, if one is new, or topics or ACLs have changed. Returns whether
+/// Finds the topics of new patterns, and of all patterns if topics or ACLs have changed. Returns whether
 /// the subscriptions have changed.
 ///
 /// As in Kafka, a pattern matches the topics that the asking member may describe, also for other members with this
 /// pattern.
 pub(super) fn resolve(group: &mut ModernGroup, now: Now, cluster: &Cluster, visible: &VisibleTopics) -> bool {
     let mut has_changed = forget_unused(group);
-    for pattern in wanted(group) {
-        let before = group.state.patterns().get(&pattern);
-        let is_fresh = before.is_some_and(|resolved| {
-            let age_ms = now.wall.0.saturating_sub(resolved.resolved_at.0);
-            resolved.version >= cluster.names_version || (0..REFRESH_PAUSE_MS).contains(&age_ms)
-        });
-        if is_fresh {
-            continue;
-        }
+    let mut due = Vec::from_iter(group.state.index().unsettled_patterns.iter().cloned());
+    let is_fresh = group.checked.patterns.is_some_and(|(version, matched_at)| {
+        let age_ms = now.wall.0.saturating_sub(matched_at.0);
+        version >= cluster.names_version || (0..REFRESH_PAUSE_MS).contains(&age_ms)
+    });
+    if !is_fresh {
+        group.checked.patterns = Some((cluster.names_version, now.wall));
+        let resolved = group.state.patterns().iter();
+        let outdated = resolved.filter(|(_, resolved)| resolved.version < cluster.names_version);
+        due.extend(outdated.map(|(pattern, _)| pattern.clone()));
+    }
+    for pattern in due {
         // It was compiled when the member subscribed. A pattern of a newer version matches nothing.
         let topics: BTreeSet<String> = match NamePattern::compile(&pattern) {
             Ok(regex) => cluster
@@ -60,7 +52,12 @@ pub(super) fn resolve(group: &mut ModernGroup, now: Now, cluster: &Cluster, visi
                 .collect(),
             Err(_) => BTreeSet::new(),
         };
-        has_changed |= before.is_none_or(|before| before.topics != topics);
+        // The record lists all its topics, and most new topics are for other groups.
+        let before = group.state.patterns().get(&pattern);
+        if before.is_some_and(|before| before.topics == topics) {
+            continue;
+        }
+        has_changed = true;
         let resolved = ResolvedPattern {
             topics,
             version: cluster.image.position().offset.0,

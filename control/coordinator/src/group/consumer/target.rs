@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::assignor::{Assignor, Subscriber, Targets};
 use super::group::ConsumerGroup;
-use super::subscription::{metadata_hash, partition_count, topic_ids};
+use super::subscription::{TopicsVersion, metadata_hash, partition_count, topic_ids};
 use crate::Now;
 use crate::group::modern::ModernGroup;
 use crate::group::rebalance_history::{Cause, Trigger};
@@ -23,13 +23,12 @@ pub(in crate::group) fn follow_changes(
     image: &ClusterImage,
     trigger: Option<Trigger>,
 ) {
-    let version = image.position().offset.0;
-    if trigger.is_none() && group.checked_version == version {
-        return;
-    }
-    group.checked_version = version;
+    let version = TopicsVersion::of(&group.state, image);
     let before = &group.state.epoch;
-    let metadata_hash = metadata_hash(&group.state, image);
+    let metadata_hash = match group.checked.metadata_hash.replace(version) == Some(version) {
+        true => before.metadata_hash,
+        false => metadata_hash(&group.state, image),
+    };
     let has_other_topics = metadata_hash != before.metadata_hash;
     let trigger = trigger.or(has_other_topics.then(|| Trigger::without_member(Cause::TopicsChanged)));
     if let Some(trigger) = trigger {
@@ -52,8 +51,11 @@ pub(super) fn compute_if_due(
     assignors: &[Assignor],
     interval_ms: i64,
 ) {
+    if !is_due(group, now, interval_ms) {
+        return;
+    }
     let assignor = preferred_assignor(&group.state, assignors);
-    compute_with(group, now, image, interval_ms, |subscribers, partitions| {
+    compute_with(group, now, image, |subscribers, partitions| {
         assignor.assign(subscribers, partitions)
     });
 }
@@ -62,12 +64,8 @@ pub(in crate::group) fn compute_with(
     group: &mut ModernGroup,
     now: Now,
     image: &ClusterImage,
-    interval_ms: i64,
     assign: impl FnOnce(&[Subscriber], &BTreeMap<Uuid, i32>) -> Targets,
 ) {
-    if !is_due(group, now, interval_ms) {
-        return;
-    }
     let mut partitions = BTreeMap::new();
     let subscribers = subscribers(&group.state, image, &mut partitions);
     let targets = assign(&subscribers, &partitions);

@@ -48,29 +48,37 @@ pub(in crate::group) fn restart_sessions(group: &ConsumerGroup, out: &mut Outbox
     start_missing_timers(group, out);
 }
 
-/// Starts the timers that a member lacks: after a load, or when its removal was taken back.
+/// Starts the timers that the members lack: after a load, or a change of the protocol.
 pub(in crate::group) fn start_missing_timers(group: &ConsumerGroup, out: &mut Outbox) {
-    for (id, member) in group.members() {
-        let session = Timer::Session {
-            group: group.id().clone(),
-            member: id.clone(),
-        };
-        let revocation = Timer::Revocation {
-            group: group.id().clone(),
-            member: id.clone(),
-        };
-        let session_timeout_ms = match &member.classic {
-            Some(classic) => classic.session_timeout_ms,
-            None => out.config.consumer_defaults.session_timeout_ms,
-        };
-        let has_to_revoke = group.current(id).state == MemberState::UnrevokedPartitions;
-        for (timer, is_wanted, ms) in [
-            (session, true, session_timeout_ms),
-            (revocation, has_to_revoke, member.rebalance_timeout_ms),
-        ] {
-            if is_wanted && !out.timers.is_set(&timer) {
-                out.timers.set(timer, out.deadline(i64::from(ms)));
-            }
+    for id in group.members().keys() {
+        start_missing_timers_of(group, out, id);
+    }
+}
+
+/// Starts the timers that one member lacks, for example when its removal was taken back.
+pub(in crate::group) fn start_missing_timers_of(group: &ConsumerGroup, out: &mut Outbox, id: &str) {
+    let Some((id, member)) = group.member(id) else {
+        return;
+    };
+    let session = Timer::Session {
+        group: group.id().clone(),
+        member: id.clone(),
+    };
+    let revocation = Timer::Revocation {
+        group: group.id().clone(),
+        member: id.clone(),
+    };
+    let session_timeout_ms = match &member.classic {
+        Some(classic) => classic.session_timeout_ms,
+        None => out.config.consumer_defaults.session_timeout_ms,
+    };
+    let has_to_revoke = group.current(id).state == MemberState::UnrevokedPartitions;
+    for (timer, is_wanted, ms) in [
+        (session, true, session_timeout_ms),
+        (revocation, has_to_revoke, member.rebalance_timeout_ms),
+    ] {
+        if is_wanted && !out.timers.is_set(&timer) {
+            out.timers.set(timer, out.deadline(i64::from(ms)));
         }
     }
 }

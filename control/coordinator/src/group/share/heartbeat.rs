@@ -1,6 +1,5 @@
 //! ShareGroupHeartbeat: a member joins, stays, and learns its partitions.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use types::ErrorCode;
@@ -12,7 +11,7 @@ use crate::group::config::ConsumerGroupSettings;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::heartbeat::{EMPTY_GROUP_ID, JOINS, LEAVES, Refusal, names, refuse};
 use crate::group::consumer::leave;
-use crate::group::consumer::subscription::{partition_count, topic_ids};
+use crate::group::consumer::subscription::{TopicsVersion, partition_count, subscribed_among};
 use crate::group::consumer::target;
 use crate::group::coordinator::GroupCoordinator;
 use crate::group::message::Response;
@@ -178,10 +177,17 @@ fn advance(
     let trigger = cause.map(|cause| Trigger::by_assigned(&group.state, &id, cause, None));
     target::follow_changes(group, out.now, &cluster.image, trigger);
     let interval_ms = i64::from(settings.assignment_interval_ms);
-    target::compute_with(group, out.now, &cluster.image, interval_ms, assignor::assign);
+    if target::is_due(group, out.now, interval_ms) {
+        target::compute_with(group, out.now, &cluster.image, assignor::assign);
+    }
     begin_partitions(group, cluster);
 
-    let subscribed = topic_ids(&group.state, &member, &cluster.image);
+    let subscribed = subscribed_among(
+        &group.state,
+        &member,
+        &cluster.image,
+        group.state.target(&id).keys(),
+    );
     let epoch = group.state.target_epoch.epoch;
     let assigned: AssignedPartitions = group
         .state
@@ -234,24 +240,19 @@ fn update(member: &mut ConsumerMember, context: &RequestContext, request: &Share
 
 /// Remembers the partitions that the group works on: an administrator can list them while it has no members.
 fn begin_partitions(group: &mut ModernGroup, cluster: &Cluster) {
+    let version = TopicsVersion::of(&group.state, &cluster.image);
+    if group.checked.share_partitions.replace(version) == Some(version) {
+        return;
+    }
     let mut begun = group.state.share_partitions().clone();
     begun.retain(|topic, _| cluster.image.topic(*topic).is_some());
-    let mut wanted: BTreeMap<_, i32> = BTreeMap::new();
-    for member in group.state.members().values() {
-        for topic in topic_ids(&group.state, member, &cluster.image) {
-            if let Some(topic) = cluster.image.topic(topic) {
-                wanted.insert(topic.id, partition_count(topic));
-            }
-        }
-    }
-    for (id, count) in wanted {
-        if let Some(topic) = cluster.image.topic(id) {
-            let (_, partitions) = begun
-                .entry(id)
-                .or_insert_with(|| (topic.name.to_string(), Default::default()));
-            if partitions.len() < usize::try_from(count).unwrap_or(0) {
-                partitions.extend(0..count);
-            }
+    let names = group.state.all_subscribed_topics();
+    for topic in names.filter_map(|name| cluster.image.topic_by_name(name)) {
+        let (_, partitions) = begun
+            .entry(topic.id)
+            .or_insert_with(|| (topic.name.to_string(), Default::default()));
+        if partitions.len() < topic.partition_count() {
+            partitions.extend(0..partition_count(topic));
         }
     }
     if begun != *group.state.share_partitions() {

@@ -7,18 +7,32 @@ use metadata::image::ClusterImage;
 use wire::messages::EndpointPartitions;
 
 use super::task::{self, Role};
-use crate::group::consumer::group::ConsumerGroup;
+use crate::group::consumer::group::{ConsumerGroup, Revisions};
 use crate::group::consumer::subscription::partition_count;
 use crate::group::record::Topology;
 
 type Partitions = BTreeMap<String, BTreeSet<i32>>;
 
 /// The partitions of each endpoint, and an epoch that changes with them.
-pub(super) fn of(
-    group: &ConsumerGroup,
-    topology: &Topology,
-    image: &ClusterImage,
-) -> (i32, Vec<EndpointPartitions>) {
+#[derive(Clone, Debug, Default)]
+pub(super) struct Endpoints {
+    pub(super) epoch: i32,
+    pub(super) partitions: Vec<EndpointPartitions>,
+    /// The revisions and the metadata hash of the group when they were listed.
+    listed_at: Option<(Revisions, i64)>,
+}
+
+impl Endpoints {
+    /// Lists them again if they may have changed. The group's metadata hash must be that of `image`.
+    pub(super) fn follow(&mut self, group: &ConsumerGroup, topology: &Topology, image: &ClusterImage) {
+        let version = (group.revisions(), group.epoch.metadata_hash);
+        if self.listed_at.replace(version) != Some(version) {
+            (self.epoch, self.partitions) = list(group, topology, image);
+        }
+    }
+}
+
+fn list(group: &ConsumerGroup, topology: &Topology, image: &ClusterImage) -> (i32, Vec<EndpointPartitions>) {
     let mut found: BTreeMap<(String, u16), [Partitions; 2]> = BTreeMap::new();
     for (id, member) in group.members() {
         let streams = member.streams.as_ref();

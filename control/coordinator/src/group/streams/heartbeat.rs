@@ -10,7 +10,6 @@ use wire::messages::{
 };
 
 use super::assignor::{self, Worker};
-use super::endpoints;
 use super::progress::{Progress, TaskOffsets};
 use super::settings::StreamsGroupSettings;
 use super::task;
@@ -21,6 +20,7 @@ use crate::group::consumer::heartbeat::{
     EMPTY_GROUP_ID, HeartbeatSender, JOINS, LEAVES, Refusal, UNCHANGED, admit, heartbeat_interval_ms, names,
     reconcile, refuse,
 };
+use crate::group::consumer::subscription::TopicsVersion;
 use crate::group::consumer::target;
 use crate::group::consumer::{conversion, leave};
 use crate::group::coordinator::GroupCoordinator;
@@ -243,13 +243,13 @@ fn advance(
 ) -> Result<Answer, Refusal> {
     let is_first = group.state.members().is_empty();
     let new_topology = new_topology(&group.state, request)?;
-    let topology = new_topology
-        .or(group.state.topology())
-        .cloned()
-        .unwrap_or_default();
-    let plan = plan(&topology, &cluster.image);
+    let planned = match new_topology {
+        Some(new) => Arc::new((new.clone(), plan(new, &cluster.image))),
+        None => planned(group, cluster),
+    };
+    let (topology, plan) = &*planned;
     let id = admit(group, out, sender)?;
-    check_owned(&plan, sender.owned.as_ref())?;
+    check_owned(plan, sender.owned.as_ref())?;
     let offsets = task_offsets(request.task_offsets.as_ref())?;
     let end_offsets = task_offsets(request.task_end_offsets.as_ref())?;
     if is_first {
@@ -259,7 +259,7 @@ fn advance(
             ..super::Memory::default()
         };
     }
-    let has_new_topology = group.state.topology() != Some(&topology);
+    let has_new_topology = new_topology.is_some() || group.state.topology().is_none();
     if has_new_topology {
         group.change(ConsumerGroupRecord::Topology(Some(topology.clone())));
     }
@@ -295,7 +295,7 @@ fn advance(
     if !is_delayed && target::is_due(group, out.now, interval_ms) {
         let (state, progress) = (&group.state, &mut group.streams.progress);
         progress.retain(|id| state.member(id).is_some());
-        let targets = assign(state, progress, &topology, &plan, settings.standby_count);
+        let targets = assign(state, progress, topology, plan, settings.standby_count);
         target::set(group, out.now, targets);
     }
     if request.shutdown_application {
@@ -304,12 +304,12 @@ fn advance(
     let (current, next) = reconcile(group, out, cluster, &id, sender.owned.as_ref())?;
     out.start_session(group.state.id(), &id, i64::from(settings.session_timeout_ms));
 
-    let mut status = status(group, &member, &topology, &plan, is_delayed);
+    let mut status = status(group, &member, topology, plan, is_delayed);
     status.extend(missing_tags(&member, &settings.rack_aware_tags));
     let missing_topics = match plan {
         Plan::Blocked(blocked) if !blocked.missing.is_empty() => {
             match group.streams.topics.begin(out.now.monotonic) {
-                true => blocked.missing,
+                true => blocked.missing.clone(),
                 false => Vec::new(),
             }
         }
@@ -328,7 +328,8 @@ fn advance(
     let tasks = names(&next);
     let has_others = sender.owned.as_ref().is_some_and(|owned| *owned != tasks);
     let has_news = request.member_epoch == JOINS || has_others || tasks != names(&current);
-    let (endpoint_epoch, endpoints) = endpoints::of(&group.state, &topology, &cluster.image);
+    let endpoints = &mut group.streams.endpoints;
+    endpoints.follow(&group.state, topology, &cluster.image);
     let [active_tasks, standby_tasks, warmup_tasks] = match has_news {
         true => task::by_role(&tasks).map(Some),
         false => [None, None, None],
@@ -343,12 +344,25 @@ fn advance(
         active_tasks,
         standby_tasks,
         warmup_tasks,
-        endpoint_information_epoch: endpoint_epoch,
-        partitions_by_user_endpoint: (endpoint_epoch != request.endpoint_information_epoch)
-            .then_some(endpoints),
+        endpoint_information_epoch: endpoints.epoch,
+        partitions_by_user_endpoint: (endpoints.epoch != request.endpoint_information_epoch)
+            .then(|| endpoints.partitions.clone()),
         ..StreamsGroupHeartbeatResponse::default()
     };
     Ok((response, missing_topics))
+}
+
+/// The topology that the group has, with its plan.
+fn planned(group: &mut ModernGroup, cluster: &Cluster) -> Arc<(Topology, Plan)> {
+    let version = TopicsVersion::of(&group.state, &cluster.image);
+    let known = &mut group.streams.planned;
+    known.take_if(|(planned_at, _)| *planned_at != version);
+    let (_, planned) = known.get_or_insert_with(|| {
+        let topology = group.state.topology().cloned().unwrap_or_default();
+        let plan = plan(&topology, &cluster.image);
+        (version, Arc::new((topology, plan)))
+    });
+    planned.clone()
 }
 
 /// The topology that the request brings, if the group has to change to it.
@@ -359,6 +373,9 @@ fn new_topology<'a>(
     let (Some(new), Some(old)) = (&request.topology, group.topology()) else {
         return Ok(request.topology.as_ref());
     };
+    if new == old {
+        return Ok(None);
+    }
     // Static members that have ended may still be in the group.
     let has_ended = |(id, member): (&Arc<str>, &ConsumerMember)| {
         let is_replaced = member.instance_id.is_some() && member.instance_id == request.instance_id;
@@ -368,7 +385,7 @@ fn new_topology<'a>(
     if is_alone {
         return Ok(Some(new)); // a new version of the application, after all instances were stopped
     }
-    if new == old || new.epoch < old.epoch {
+    if new.epoch < old.epoch {
         return Ok(None);
     }
     refuse(

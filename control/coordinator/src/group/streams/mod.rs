@@ -14,7 +14,11 @@ mod settings;
 pub(super) mod task;
 pub(super) mod topology;
 
+use std::sync::Arc;
+
 use crate::MonotonicMs;
+use crate::group::consumer::subscription::TopicsVersion;
+use crate::group::record::Topology;
 
 pub use settings::StreamsGroupSettings;
 
@@ -30,6 +34,15 @@ pub(super) struct Memory {
     shutdown_by: Option<String>,
     topics: TopicCreation,
     progress: progress::Progress,
+    /// The group's topology with its plan, which all heartbeats share.
+    planned: Option<(TopicsVersion, Arc<(Topology, topology::Plan)>)>,
+    endpoints: endpoints::Endpoints,
+}
+
+impl Memory {
+    pub(super) fn forget_member(&mut self, id: &str) {
+        self.progress.forget(id);
+    }
 }
 
 /// When the broker tried to create topics of the application.

@@ -72,7 +72,11 @@ impl Progress {
         }
     }
 
-    /// Forgets members that have left.
+    pub(super) fn forget(&mut self, member: &str) {
+        self.0.remove(member);
+    }
+
+    /// Forgets members whose join was taken back.
     pub(super) fn retain(&mut self, is_member: impl Fn(&str) -> bool) {
         self.0.retain(|id, _| is_member(id));
     }

@@ -82,13 +82,10 @@ pub(in crate::group) fn by_key(by_role: [&TaskIds; 3]) -> TopicPartitions {
 pub(in crate::group) fn is_held(group: &ConsumerGroup, member: &str, (task, partition): (Uuid, i32)) -> bool {
     let own_process = group.member(member).and_then(|(_, member)| process(member));
     let (wanted, subtopology) = parts(&task);
-    let keys = Role::ALL.map(|role| (role, key(role, &subtopology)));
-    group.members().iter().any(|(id, other)| {
-        let is_beside = process(other) == own_process;
-        let mut excluding = keys
-            .iter()
-            .filter(|(role, _)| is_beside || wanted == Role::Active && *role == Role::Active);
-        **id != *member && excluding.any(|(_, key)| group.has(id, key, partition))
+    Role::ALL.into_iter().any(|role| {
+        let is_exclusive = wanted == Role::Active && role == Role::Active;
+        let mut holders = group.holders((key(role, &subtopology), partition));
+        holders.any(|(id, other)| **id != *member && (is_exclusive || process(other) == own_process))
     })
 }
 
