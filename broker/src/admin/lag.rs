@@ -1,26 +1,31 @@
 //! Groups of all kinds: their states, their members, and their lag, the distance between a group's offsets and the
 //! high watermarks.
 //!
-//! The coordinators have the offsets, and the leaders of the partitions the high watermarks. This module asks both and
-//! joins the results. Partitions without a replica on this broker cost one request to each of their leaders.
+//! The coordinators have the offsets, and the leaders of the partitions the high watermarks. Offsets can be millions, so the high
+//! watermarks travel to them, and only sums come back. Partitions without a replica on this broker cost one request to each
+//! of their leaders.
 //!
 //! A partition of a subscribed topic counts from its first record until the group commits there, as in `ringlog group lag`.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::ops::Range;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::share::Progress;
+use metadata::image::ClusterImage;
 use node::metrics::{GROUPS_MAX, IDLE_SHARE_GROUPS_MAX, Snapshot};
 use reactor::join_all;
 use shard::shares;
-use shard::{Router, Shard, ShardGone, ShardId};
-use types::{BrokerId, LeanSort, PartitionId};
+use shard::{Router, Shard, ShardGone, ShardId, TimeSlice};
+use types::{BrokerId, PartitionId};
 
 /// How long a scrape waits for other brokers. Prometheus waits for ten seconds by default.
 const LEADERS_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Groups between two pauses of a shard. With a pause after each one, a busy shard would make the scrape time out. A guess.
+const GROUPS_PER_STEP: usize = 32;
 
 /// The groups of one shard.
 #[derive(Default)]
@@ -30,16 +35,8 @@ struct Groups {
     members: Vec<(String, usize)>,
     /// Share groups without members, at most [`IDLE_SHARE_GROUPS_MAX`]. They are not in `members`.
     idle: Vec<String>,
-    committed: Vec<Committed>,
-    /// The partitions that groups read without a commit.
-    uncommitted: Vec<Uncommitted>,
-}
-
-/// Ranges, so that many groups on a wide topic need no memory for each of their partitions.
-struct Uncommitted {
-    group: String,
-    topic: String,
-    partitions: Vec<Range<i32>>,
+    /// Whether any group can have a lag.
+    has_readers: bool,
 }
 
 /// The first offset and the high watermark of a partition. `None`: its leader did not tell, or was not asked.
@@ -55,18 +52,49 @@ type AllBounds = HashMap<String, HashMap<i32, Bounds>>;
 /// Partitions by topic, and whether their first offset is needed too.
 type Wanted = BTreeMap<String, BTreeMap<i32, bool>>;
 
-struct Committed {
-    group: String,
-    topic: String,
-    partition: i32,
-    offset: i64,
+/// The partitions that a group reads in one topic, with its offsets. `None`: it has not committed there.
+type Positions<'a> = &'a mut dyn Iterator<Item = (i32, Option<i64>)>;
+
+/// Receives a group, one of its topics, and its positions there.
+type Visitor<'a> = &'a mut dyn FnMut(&str, &str, Positions<'_>);
+
+/// Lags of share groups by group and topic. Each coordinator has only a part of the partitions. `None`: unknown.
+#[derive(Default)]
+struct PartialLags(BTreeMap<(String, String), Option<i64>>);
+
+impl PartialLags {
+    fn add(&mut self, key: (String, String), lag: Option<i64>) {
+        let sum = self.0.entry(key).or_insert(Some(0));
+        *sum = sum.zip(lag).map(|(sum, lag)| lag.saturating_add(sum));
+    }
+}
+
+/// The [`GROUPS_MAX`] largest lags, with their groups and topics. Groups that have finished their work must not hide those that
+/// are behind.
+#[derive(Default)]
+struct LargestLags(BTreeSet<(Reverse<i64>, String, String)>);
+
+impl LargestLags {
+    fn add(&mut self, group: &str, topic: &str, lag: i64) {
+        if self.0.len() == GROUPS_MAX {
+            let smallest = self
+                .0
+                .last()
+                .map(|(lag, group, topic)| (*lag, &**group, &**topic));
+            if Some((Reverse(lag), group, topic)) >= smallest {
+                return;
+            }
+            self.0.pop_last();
+        }
+        self.0.insert((Reverse(lag), group.to_owned(), topic.to_owned()));
+    }
 }
 
 pub async fn collect(main: &Router, out: &mut Snapshot) -> Result<(), ShardGone> {
     let mut states: BTreeMap<String, u64> = BTreeMap::new();
     let mut members: BTreeMap<String, usize> = BTreeMap::new();
     let mut idle = BTreeSet::new();
-    let (mut committed, mut uncommitted) = (Vec::new(), Vec::new());
+    let mut has_readers = false;
     for part in main.everywhere(groups).await {
         let part = part?;
         for (state, count) in part.states {
@@ -74,8 +102,7 @@ pub async fn collect(main: &Router, out: &mut Snapshot) -> Result<(), ShardGone>
         }
         members.extend(part.members);
         idle.extend(part.idle);
-        committed.extend(part.committed);
-        uncommitted.extend(part.uncommitted);
+        has_readers |= part.has_readers;
     }
     for (state, count) in states {
         out.gauge("groups", "Groups, by state.", &[("state", &state)], count as f64);
@@ -92,32 +119,10 @@ pub async fn collect(main: &Router, out: &mut Snapshot) -> Result<(), ShardGone>
             count as f64,
         );
     }
-    if committed.is_empty() && uncommitted.is_empty() {
+    if !has_readers {
         return Ok(());
     }
-    let mut bounds = AllBounds::new();
-    for part in main.everywhere(bounds_here).await {
-        for (topic, index, found) in part? {
-            bounds.entry(topic).or_default().insert(index, found);
-        }
-    }
-    let wanted = wanted_elsewhere(&committed, &uncommitted, &bounds);
-    if !wanted.is_empty() {
-        for (topic, found) in main
-            .send(ShardId(0), |shard| bounds_elsewhere(shard, wanted))
-            .await?
-        {
-            bounds.entry(topic).or_default().extend(found);
-        }
-    }
-    let lags = lags(committed, uncommitted, &bounds);
-    let lags = lags.into_iter().filter_map(|(key, lag)| Some((key, lag?)));
-    let mut lags: Vec<_> = lags.collect();
-    if lags.len() > GROUPS_MAX {
-        // Groups that have finished their work must not hide those that are behind.
-        lags.lean_sort_by_key(|(_, lag)| Reverse(*lag));
-    }
-    for ((group, topic), lag) in lags.into_iter().take(GROUPS_MAX) {
+    for (Reverse(lag), group, topic) in lags(main).await?.0 {
         let labels = [("group", group.as_str()), ("topic", topic.as_str())];
         out.gauge(
             "group_lag",
@@ -129,73 +134,116 @@ pub async fn collect(main: &Router, out: &mut Snapshot) -> Result<(), ShardGone>
     Ok(())
 }
 
-fn wanted_elsewhere(committed: &[Committed], uncommitted: &[Uncommitted], here: &AllBounds) -> Wanted {
-    let mut wanted = Wanted::new();
-    let mut want = |topic: &String, indexes: Range<i32>, needs_start: bool| {
+async fn lags(main: &Router) -> Result<LargestLags, ShardGone> {
+    let bounds = Arc::new(all_bounds(main).await?);
+    let (mut largest, mut of_share_groups) = (LargestLags::default(), PartialLags::default());
+    for part in main.everywhere(move |shard| lags_here(shard, bounds)).await {
+        let (whole, partial) = part?;
+        for (Reverse(lag), group, topic) in whole.0 {
+            largest.add(&group, &topic, lag);
+        }
+        for (key, lag) in partial.0 {
+            of_share_groups.add(key, lag);
+        }
+    }
+    for ((group, topic), lag) in of_share_groups.0 {
+        if let Some(lag) = lag {
+            largest.add(&group, &topic, lag);
+        }
+    }
+    Ok(largest)
+}
+
+/// The bounds of the partitions on this broker, and of the others that its groups read.
+async fn all_bounds(main: &Router) -> Result<AllBounds, ShardGone> {
+    let mut bounds = AllBounds::new();
+    for part in main.everywhere(bounds_here).await {
+        for (topic, index, found) in part? {
+            bounds.entry(topic).or_default().insert(index, found);
+        }
+    }
+    let bounds = Arc::new(bounds);
+    let (here, mut wanted) = (bounds.clone(), Wanted::new());
+    for part in main.everywhere(move |shard| wanted_elsewhere(shard, here)).await {
+        for (topic, partitions) in part? {
+            want(&mut wanted, &topic, partitions.into_iter());
+        }
+    }
+    let mut bounds = Arc::unwrap_or_clone(bounds);
+    if !wanted.is_empty() {
+        let elsewhere = main.send(ShardId(0), |shard| bounds_elsewhere(shard, wanted));
+        for (topic, found) in elsewhere.await? {
+            bounds.entry(topic).or_default().extend(found);
+        }
+    }
+    Ok(bounds)
+}
+
+async fn wanted_elsewhere(shard: Rc<Shard>, here: Arc<AllBounds>) -> Wanted {
+    let (mut wanted, image) = (Wanted::new(), shard.image());
+    let mut visit = |_: &str, topic: &str, positions: Positions<'_>| {
         let here = here.get(topic);
-        let mut elsewhere = indexes
-            .filter(|index| here.is_none_or(|here| !here.contains_key(index)))
-            .peekable();
-        if elsewhere.peek().is_some() {
-            let of_topic = wanted.entry(topic.clone()).or_default();
-            elsewhere.for_each(|index| *of_topic.entry(index).or_default() |= needs_start);
+        if here.map_or(0, HashMap::len) != partition_count(&image, topic) {
+            let elsewhere = positions.filter(|(index, _)| here.is_none_or(|here| !here.contains_key(index)));
+            want(
+                &mut wanted,
+                topic,
+                elsewhere.map(|(index, offset)| (index, offset.is_none())),
+            );
         }
     };
-    for one in committed {
-        want(&one.topic, one.partition..one.partition.saturating_add(1), false);
-    }
-    for one in uncommitted {
-        one.partitions
-            .iter()
-            .for_each(|indexes| want(&one.topic, indexes.clone(), true));
-    }
+    visit_offsets(&shard, &mut visit).await;
+    visit_share_progress(&shard, &mut visit).await;
     wanted
 }
 
-/// By group and topic. `None`: a leader did not answer. A gap is better than a lag that is too small.
-fn lags(
-    committed: Vec<Committed>,
-    uncommitted: Vec<Uncommitted>,
-    bounds: &AllBounds,
-) -> BTreeMap<(String, String), Option<i64>> {
-    let mut lags = BTreeMap::new();
-    let mut add = |key, lag: Option<i64>| {
-        let sum = lags.entry(key).or_insert(Some(0));
-        *sum = sum.zip(lag).map(|(sum, lag)| lag.saturating_add(sum));
-    };
-    for one in committed {
-        // Offsets outlive their topic for a while.
-        if let Some(found) = bounds.get(&one.topic).and_then(|topic| topic.get(&one.partition)) {
-            add(
-                (one.group, one.topic),
-                found.end.map(|end| (end - one.offset).max(0)),
-            );
-        }
+fn want(wanted: &mut Wanted, topic: &str, partitions: impl Iterator<Item = (i32, bool)>) {
+    let of_topic = wanted.entry(topic.to_owned()).or_default();
+    for (index, needs_start) in partitions {
+        *of_topic.entry(index).or_default() |= needs_start;
     }
-    for one in uncommitted {
-        if let Some(topic) = bounds.get(&one.topic) {
-            let found = one
-                .partitions
-                .into_iter()
-                .flatten()
-                .filter_map(|index| topic.get(&index));
-            let lag = found.map(|found| Some((found.end? - found.start?).max(0))).sum();
-            add((one.group, one.topic), lag);
-        }
-    }
-    lags
 }
 
-/// The numbers from 0 to `count` that are not among `taken`, which ascend.
-fn gaps(taken: impl Iterator<Item = i32>, count: i32) -> Vec<Range<i32>> {
-    let mut next = 0;
-    let limits = taken.filter(|index| (0..count).contains(index)).chain([count]);
-    let gaps = limits.map(|limit| std::mem::replace(&mut next, limit.saturating_add(1))..limit);
-    gaps.filter(|gap| !gap.is_empty()).collect()
+async fn lags_here(shard: Rc<Shard>, bounds: Arc<AllBounds>) -> (LargestLags, PartialLags) {
+    let image = shard.image();
+    let (mut whole, mut partial) = (LargestLags::default(), PartialLags::default());
+    let lag_of = |topic: &str, positions: Positions<'_>| {
+        lag(positions, partition_count(&image, topic), bounds.get(topic)?)
+    };
+    visit_offsets(&shard, &mut |group, topic, positions| {
+        if let Some(lag) = lag_of(topic, positions) {
+            whole.add(group, topic, lag);
+        }
+    })
+    .await;
+    visit_share_progress(&shard, &mut |group, topic, positions| {
+        partial.add((group.to_owned(), topic.to_owned()), lag_of(topic, positions));
+    })
+    .await;
+    (whole, partial)
+}
+
+fn partition_count(image: &ClusterImage, topic: &str) -> usize {
+    image
+        .topic_by_name(topic)
+        .map_or(0, |topic| topic.partition_count())
+}
+
+/// The lag in one topic. `None`: the group reads none of its partitions, or a leader did not answer. A gap is better than a lag that is
+/// too small.
+fn lag(positions: Positions<'_>, partition_count: usize, bounds: &HashMap<i32, Bounds>) -> Option<i64> {
+    let mut sum = None;
+    // Offsets outlive their topic for a while.
+    for (index, offset) in positions.filter(|(index, _)| (*index as usize) < partition_count) {
+        let found = bounds.get(&index)?;
+        let lag = found.end?.saturating_sub(offset.or(found.start)?).max(0);
+        sum = Some(lag.saturating_add(sum.unwrap_or(0)));
+    }
+    sum
 }
 
 async fn groups(shard: Rc<Shard>) -> Groups {
-    let (mut found, image) = (Groups::default(), shard.image());
+    let mut found = Groups::default();
     for host in shard.coordinators.groups.all() {
         host.inspect(|coordinator| {
             let states = coordinator.group_counts().into_iter();
@@ -211,53 +259,57 @@ async fn groups(shard: Rc<Shard>) -> Groups {
                     found.members.push((group.to_owned(), count));
                 }
             }
-            for (group, topic) in coordinator.subscriptions() {
-                let count = image
-                    .topic_by_name(topic)
-                    .map_or(0, |topic| topic.partition_count() as i32);
-                let partitions = gaps(coordinator.committed_partitions(group, topic), count);
-                if !partitions.is_empty() {
-                    let (group, topic) = (group.to_owned(), topic.to_owned());
-                    found.uncommitted.push(Uncommitted {
-                        group,
-                        topic,
-                        partitions,
-                    });
-                }
-            }
-            found.committed.extend(coordinator.committed_offsets().map(
-                |(group, topic, partition, offset)| Committed {
-                    group: group.to_owned(),
-                    topic: topic.to_owned(),
-                    partition,
-                    offset: offset.0,
-                },
-            ));
+            found.has_readers |= coordinator.reader_ids().next().is_some();
         });
     }
-    found.committed.extend(share_progress(&shard));
+    for host in shard.coordinators.share_states.all() {
+        found.has_readers |= host.inspect(|coordinator| coordinator.progress().next().is_some());
+    }
     found
 }
 
+/// Skips a coordinator that is still loading: its offsets are outdated.
+async fn visit_offsets(shard: &Shard, visit: Visitor<'_>) {
+    let mut slice = TimeSlice::begin();
+    let hosts = shard.coordinators.groups.all();
+    for host in hosts.iter().filter(|host| host.leadership().is_some()) {
+        let ids = host.inspect(|coordinator| Vec::from_iter(coordinator.reader_ids().map(str::to_owned)));
+        for ids in ids.chunks(GROUPS_PER_STEP) {
+            slice.pause_if_over().await;
+            host.inspect(|coordinator| {
+                for group in ids {
+                    for (topic, positions) in coordinator.positions(group) {
+                        let mut positions = positions.map(|(index, offset)| (index, offset.map(|at| at.0)));
+                        visit(group, topic, &mut positions);
+                    }
+                }
+            });
+        }
+    }
+}
+
 /// Share groups have no committed offsets, but a start offset, and finished records behind it.
-fn share_progress(shard: &Shard) -> Vec<Committed> {
-    let image = shard.image();
-    let mut found = Vec::new();
+async fn visit_share_progress(shard: &Shard, visit: Visitor<'_>) {
+    let (mut slice, image) = (TimeSlice::begin(), shard.image());
     for host in shard.coordinators.share_states.all() {
+        slice.pause_if_over().await;
         host.inspect(|coordinator| {
-            let started = coordinator.progress();
-            let started = started.filter(|(_, progress)| progress.start_offset != Progress::NOT_STARTED);
-            found.extend(started.filter_map(|(key, progress)| {
-                Some(Committed {
-                    group: key.group.to_string(),
-                    topic: image.topic(key.topic_id)?.name.to_string(),
-                    partition: key.partition,
-                    offset: progress.start_offset + i64::from(progress.delivery_complete_count.max(0)),
-                })
-            }));
+            for (key, progress) in coordinator.progress() {
+                if progress.start_offset != Progress::NOT_STARTED
+                    && let Some(topic) = image.topic(key.topic_id)
+                    && topic.partitions.get(&PartitionId(key.partition)).is_some()
+                {
+                    let finished_count = i64::from(progress.delivery_complete_count.max(0));
+                    let offset = progress.start_offset.saturating_add(finished_count);
+                    visit(
+                        &key.group,
+                        &topic.name,
+                        &mut std::iter::once((key.partition, Some(offset))),
+                    );
+                }
+            }
         });
     }
-    found
 }
 
 /// Includes closed logs, without opening them.
@@ -347,23 +399,21 @@ mod tests {
                 start: Some(start),
                 end,
             });
-            let bounds = [("t".to_owned(), (0..).zip(found).collect())].into();
-            let (group, topic) = ("g".to_owned(), "t".to_owned());
-            let uncommitted = Uncommitted {
-                group: group.clone(),
-                topic: topic.clone(),
-                partitions: gaps([1, 7].into_iter(), 4),
-            };
-            assert_eq!(uncommitted.partitions, [0..1, 2..4]);
-            let committed = Committed {
-                group,
-                topic,
-                partition: 1,
-                offset: 15,
-            };
-            Vec::from_iter(lags(vec![committed], vec![uncommitted], &bounds).into_values())
+            let positions = [(0, None), (1, Some(15)), (2, None), (3, None), (7, Some(1))];
+            lag(&mut positions.into_iter(), 4, &(0..).zip(found).collect())
         };
-        assert_eq!(lag(Some(3)), [Some(10 + 5 + 900 + 3)]);
-        assert_eq!(lag(None), [None]);
+        assert_eq!(lag(Some(3)), Some(10 + 5 + 900 + 3));
+        assert_eq!(lag(None), None);
+    }
+
+    /// Breaks in production: a scrape needs memory for every topic of every group, or hides the group that is behind.
+    #[test]
+    fn only_the_largest_lags_are_kept() {
+        for count in [GROUPS_MAX as i64, 10 * GROUPS_MAX as i64] {
+            let mut largest = LargestLags::default();
+            (0..count).for_each(|n| largest.add("g", "t", n * 7 % count));
+            let kept = largest.0.into_iter().map(|(Reverse(lag), ..)| lag);
+            assert!(kept.eq((0..count).rev().take(GROUPS_MAX)));
+        }
     }
 }

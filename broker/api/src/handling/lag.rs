@@ -171,8 +171,10 @@ async fn positions(shard: Rc<Shard>) -> BTreeMap<String, Vec<Position>> {
         for id in ids {
             slice.pause_if_over().await;
             let found: Vec<Position> = host.inspect(|coordinator| {
-                let positions = coordinator.positions(&id);
-                let known = positions.into_iter().filter_map(|((topic, partition), offset)| {
+                let topics = coordinator.positions(&id);
+                let positions =
+                    topics.flat_map(|(topic, partitions)| partitions.map(move |found| (topic, found)));
+                let known = positions.filter_map(|(topic, (partition, offset))| {
                     position(topic, partition, offset.map(|offset| offset.0), 0)
                 });
                 known.collect()

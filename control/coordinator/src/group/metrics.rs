@@ -1,6 +1,6 @@
 //! Values of a coordinator for metrics.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use types::{Offset, Timestamp};
 
@@ -98,45 +98,10 @@ impl GroupCoordinator {
             .is_some_and(|group| group.state.kind == GroupKind::Share)
     }
 
-    /// Every committed position as (group, topic, partition, offset), to compute the lag.
+    /// Every committed position as (group, topic, partition, offset).
     pub fn committed_offsets(&self) -> impl Iterator<Item = (&str, &str, i32, Offset)> {
         let commits = self.offsets.committed().iter();
         commits.filter_map(|(group, topic, p, c)| Some((group, topic, p, c.position()?)))
-    }
-
-    /// The topics of which a group reads all partitions, also those without a commit, as (group, topic). Consumers that choose
-    /// their partitions themselves never join their group, and share groups have no commits. Neither is listed.
-    pub fn subscriptions(&self) -> BTreeSet<(&str, &str)> {
-        let ids = self.groups.keys().chain(self.modern.keys()).map(|id| &**id);
-        ids.flat_map(|id| {
-            self.subscriptions_of(id)
-                .into_iter()
-                .map(move |topic| (id, topic))
-        })
-        .collect()
-    }
-
-    /// The topics that [`Self::subscriptions`] lists for one group.
-    pub(super) fn subscriptions_of(&self, id: &str) -> BTreeSet<&str> {
-        let classic = self.groups.get(id).filter(|group| group.is_consumer_group());
-        let modern = self
-            .modern
-            .get(id)
-            .filter(|group| group.state.kind != GroupKind::Share);
-        let mut topics = BTreeSet::new();
-        topics.extend(classic.into_iter().flat_map(|group| group.subscribed_topics()));
-        topics.extend(modern.into_iter().flat_map(|group| group.state.input_topics()));
-        if classic.is_some() || modern.is_some() {
-            topics.extend(self.offsets.committed().topics_of(id).map(|(topic, _)| topic));
-        }
-        topics
-    }
-
-    /// The partitions of a topic for which a group has committed a position, in ascending order.
-    pub fn committed_partitions(&self, group: &str, topic: &str) -> impl Iterator<Item = i32> {
-        let partitions = self.offsets.committed().of_topic(group, topic);
-        let commits = partitions.into_iter().flatten();
-        commits.filter_map(|(partition, commit)| commit.position().map(|_| *partition))
     }
 
     /// Every commit as (group, topic, partition, offset, metadata), for a backup.

@@ -48,8 +48,13 @@ fn a_negative_commit_is_no_position() {
         );
         let coordinator = &host.coordinator;
         assert_eq!(coordinator.committed_offsets().count(), count);
-        assert_eq!(coordinator.committed_partitions("g", "orders").count(), count);
-        assert_eq!(coordinator.positions("g").len(), count);
+        assert_eq!(
+            coordinator
+                .positions("g")
+                .flat_map(|(_, partitions)| partitions)
+                .count(),
+            count
+        );
     }
 }
 

@@ -207,8 +207,12 @@ fn a_task_moves_after_its_owner_has_given_it_up() {
     assert_eq!(a.active().len(), 8);
     // The lag counts both inputs, and no changelog.
     assert_eq!(
-        host.coordinator.subscriptions(),
-        [("g", "by-word"), ("g", "orders")].into()
+        Vec::from_iter(
+            host.coordinator
+                .positions("g")
+                .map(|(topic, partitions)| (topic, partitions.count()))
+        ),
+        [("by-word", 4), ("orders", 4)]
     );
     host.run(&mut b);
     assert!(b.active().is_empty());
