@@ -11,6 +11,7 @@ use bytes::Bytes;
 use types::{ErrorCode, Timestamp};
 use wire::messages::JoinGroupProtocol;
 
+use super::LargeMap;
 use super::member::Member;
 use super::rebalance_history::RebalanceHistory;
 use super::record::GroupMetadataValue;
@@ -64,7 +65,7 @@ pub(super) struct Group {
     pub(super) protocol_type: Option<String>,
     pub(super) protocol_name: Option<String>,
     leader: Option<Arc<str>>,
-    members: BTreeMap<Arc<str>, Member>,
+    members: LargeMap<Member>,
     static_members: BTreeMap<String, Arc<str>>,
     /// Pending member ids: sent to a client with MEMBER_ID_REQUIRED, but not used in a JoinGroup yet.
     pub(super) pending_joins: BTreeSet<Arc<str>>,
@@ -97,7 +98,7 @@ impl Group {
             protocol_type: None,
             protocol_name: None,
             leader: None,
-            members: BTreeMap::new(),
+            members: LargeMap::default(),
             static_members: BTreeMap::new(),
             pending_joins: BTreeSet::new(),
             pending_syncs: BTreeSet::new(),
@@ -208,7 +209,7 @@ impl Group {
 
     // members
 
-    pub(super) fn members(&self) -> &BTreeMap<Arc<str>, Member> {
+    pub(super) fn members(&self) -> &LargeMap<Member> {
         &self.members
     }
 

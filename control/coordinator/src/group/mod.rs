@@ -44,6 +44,12 @@ mod timer;
 #[cfg(test)]
 mod tests;
 
+/// A map that can be large, and that the request of one member must not walk. In tests, it counts the walked entries.
+#[cfg(not(test))]
+type LargeMap<V> = std::collections::BTreeMap<std::sync::Arc<str>, V>;
+#[cfg(test)]
+use tests::counting::LargeMap;
+
 pub use config::{ConsumerGroupSettings, GroupConfig, MigrationPolicy};
 pub use consumer::assignor::Assignor;
 pub use coordinator::GroupCoordinator;

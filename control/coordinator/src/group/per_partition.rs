@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::LargeMap;
+
 type Topics<T> = BTreeMap<Arc<str>, BTreeMap<i32, T>>;
 
 pub(super) struct PerPartition<T> {
-    groups: BTreeMap<Arc<str>, Topics<T>>,
+    groups: LargeMap<Topics<T>>,
     /// Each (topic, group) of `groups`, to find the groups of a deleted topic.
     by_topic: BTreeSet<(Arc<str>, Arc<str>)>,
 }

@@ -8,6 +8,7 @@ use types::Timestamp;
 use uuid::Uuid;
 
 use super::index::MemberIndex;
+use crate::group::LargeMap;
 use crate::group::record::{
     ConsumerGroupRecord, ConsumerMember, CurrentAssignment, GroupEpoch, GroupKind, MemberState, Record,
     ResolvedPattern, SharePartitions, TargetEpoch, TopicPartitions, Topology,
@@ -27,10 +28,10 @@ pub(in crate::group) struct ConsumerGroup {
     pub(in crate::group) kind: GroupKind,
     pub(in crate::group) epoch: GroupEpoch,
     pub(in crate::group) target_epoch: TargetEpoch,
-    members: BTreeMap<Arc<str>, ConsumerMember>,
-    current: BTreeMap<Arc<str>, CurrentAssignment>,
-    targets: BTreeMap<Arc<str>, TopicPartitions>,
-    patterns: BTreeMap<Arc<str>, ResolvedPattern>,
+    members: LargeMap<ConsumerMember>,
+    current: LargeMap<CurrentAssignment>,
+    targets: LargeMap<TopicPartitions>,
+    patterns: LargeMap<ResolvedPattern>,
     static_members: BTreeMap<String, Arc<str>>,
     /// The owner of each partition, in consumer groups only: members of other groups can have the same partition or task.
     owners: HashMap<(Uuid, i32), Arc<str>>,
@@ -87,10 +88,10 @@ impl ConsumerGroup {
                 epoch: FIRST_EPOCH,
                 computed_at: Timestamp(0),
             },
-            members: BTreeMap::new(),
-            current: BTreeMap::new(),
-            targets: BTreeMap::new(),
-            patterns: BTreeMap::new(),
+            members: LargeMap::default(),
+            current: LargeMap::default(),
+            targets: LargeMap::default(),
+            patterns: LargeMap::default(),
             static_members: BTreeMap::new(),
             owners: HashMap::new(),
             share_partitions: SharePartitions::new(),
@@ -283,7 +284,7 @@ impl ConsumerGroup {
         &self.id
     }
 
-    pub(in crate::group) fn members(&self) -> &BTreeMap<Arc<str>, ConsumerMember> {
+    pub(in crate::group) fn members(&self) -> &LargeMap<ConsumerMember> {
         &self.members
     }
 
@@ -315,11 +316,11 @@ impl ConsumerGroup {
         self.targets.get(id).unwrap_or(&NO_TARGET)
     }
 
-    pub(super) fn targets(&self) -> &BTreeMap<Arc<str>, TopicPartitions> {
+    pub(super) fn targets(&self) -> &LargeMap<TopicPartitions> {
         &self.targets
     }
 
-    pub(super) fn patterns(&self) -> &BTreeMap<Arc<str>, ResolvedPattern> {
+    pub(super) fn patterns(&self) -> &LargeMap<ResolvedPattern> {
         &self.patterns
     }
 

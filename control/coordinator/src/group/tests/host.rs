@@ -37,6 +37,8 @@ pub(super) struct TestHost {
     pub(super) image: Arc<ClusterImage>,
     /// Those of all clients.
     pub(super) visible_topics: VisibleTopics,
+    /// Off in tests that count, because the checks walk everything.
+    pub(super) checks_invariants: bool,
     asked: u64,
     performed: u64,
     uuids: u128,
@@ -66,6 +68,7 @@ impl TestHost {
             answers: BTreeMap::new(),
             image: Arc::new(ClusterImage::empty("cluster")),
             visible_topics: VisibleTopics::default(),
+            checks_invariants: true,
             asked: 0,
             performed: 0,
             uuids: 0,
@@ -144,7 +147,7 @@ impl TestHost {
             }
             // why not always: with a thousand members, the checks would take most of the test's time
             self.performed += 1;
-            if self.coordinator.size() < 50 || self.performed.is_multiple_of(97) {
+            if self.checks_invariants && (self.coordinator.size() < 50 || self.performed.is_multiple_of(97)) {
                 self.coordinator.assert_invariants();
             }
             match last {
@@ -199,6 +202,11 @@ impl TestHost {
         self.coordinator.loaded(self.now(), &self.image, LeaderEpoch(0));
         self.log.iter_mut().for_each(|(ticket, ..)| *ticket = Ticket(0));
         self.perform();
+    }
+
+    /// Frees the log and the responses, so that only the coordinator has memory.
+    pub(super) fn forget_history(&mut self) {
+        (self.log, self.answers) = Default::default();
     }
 
     pub(super) fn answer(&self, token: Token) -> Option<&Response> {
@@ -361,6 +369,16 @@ impl TestHost {
 
     pub(super) fn commit_offset(&mut self, member_id: &str, generation_id: i32, offset: i64) -> Token {
         let request = self.commit_request(member_id, generation_id, offset);
+        self.ask(Request::OffsetCommit(request))
+    }
+
+    /// Commits offset 1 for the first partitions of a topic, without a member.
+    pub(super) fn commit_partitions(&mut self, group: &str, topic: &str, count: i32) -> Token {
+        let mut request = self.commit_request("", -1, 1);
+        request.group_id = group.into();
+        request.topics = (0..count)
+            .flat_map(|index| commit_topics(topic, index, 1))
+            .collect();
         self.ask(Request::OffsetCommit(request))
     }
 

@@ -5,6 +5,7 @@ use wire::messages::{ConsumerGroupHeartbeatResponse, DescribedConsumerGroup, Sha
 
 use super::TestHost;
 use super::consumers::topic_id;
+use super::counting::{assert_constant, cost};
 use crate::group::*;
 
 const JOINS: i32 = 0;
@@ -185,4 +186,28 @@ fn a_rebalance_lasts_until_all_members_have_their_partitions() {
     assert_eq!(ended.waits_for, None);
     host.share_heartbeat(heartbeat("b", LEAVES));
     assert_eq!(explained(&host).rebalances[0].cause, Cause::MemberLeft);
+}
+
+#[test]
+fn a_member_does_not_walk_its_group() {
+    assert_constant(|size| {
+        let mut host = TestHost::with_orders(size);
+        host.checks_invariants = false;
+        for n in 1..size {
+            let join = heartbeat(&n.to_string(), JOINS);
+            host.ask(Request::ShareGroupHeartbeat(
+                join,
+                ConsumerGroupSettings::default(),
+            ));
+        }
+        let epoch = host.share_heartbeat(heartbeat("last", JOINS)).member_epoch;
+        cost(|| {
+            for epoch in [epoch, LEAVES] {
+                assert_eq!(
+                    host.share_heartbeat(heartbeat("last", epoch)).error_code,
+                    ErrorCode::None
+                );
+            }
+        })
+    });
 }

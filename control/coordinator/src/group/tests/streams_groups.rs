@@ -8,6 +8,7 @@ use wire::messages::{
 
 use super::TestHost;
 use super::consumers::Consumer;
+use super::counting::{assert_constant, cost};
 use crate::group::record::{StreamsTopic, Subtopology, Topology};
 use crate::group::*;
 
@@ -482,4 +483,53 @@ fn commits_from_outside_create_a_group_for_any_protocol_and_wait_for_its_members
         host.restart();
         assert_eq!(host.fetched(), 42);
     }
+}
+
+/// Breaks in production: the heartbeats of a large application occupy a core.
+#[test]
+fn a_member_that_waits_for_tasks_does_not_walk_its_group() {
+    assert_constant(|size| {
+        let mut host = TestHost::with_application(size);
+        host.checks_invariants = false;
+        // The first member gets all tasks, and keeps them.
+        for n in 1..size {
+            let settings = StreamsGroupSettings {
+                assignment_interval_ms: 1_000,
+                ..settings()
+            };
+            host.streams_heartbeat_with(Instance::new(n.to_string().leak()).request(), settings);
+        }
+        let mut last = Instance::new("last");
+        let known = host.run(&mut last).endpoint_information_epoch;
+        cost(|| {
+            for member_epoch in [last.epoch, LEAVES] {
+                let answer = host.streams_heartbeat(StreamsGroupHeartbeatRequest {
+                    member_epoch,
+                    endpoint_information_epoch: known,
+                    ..last.request()
+                });
+                assert_eq!(answer.error_code, ErrorCode::None);
+            }
+        })
+    });
+}
+
+/// Breaks in production: queries go to an instance that no longer has the partition.
+#[test]
+fn remembered_endpoints_are_those_that_a_new_coordinator_lists() {
+    let endpoints = |before_each: fn(&mut TestHost)| {
+        let mut host = TestHost::with_application(4);
+        let mut instances = [Instance::new("a"), Instance::new("b")];
+        let steps = [0, 1, 0, 0, 1, 0, 1, 0, 0].into_iter().enumerate();
+        Vec::from_iter(steps.map(|(step, member)| {
+            before_each(&mut host);
+            match step {
+                6 => instances[member].epoch = LEAVES,
+                8 => host.remove_topic("orders"),
+                _ => {}
+            }
+            host.run(&mut instances[member]).partitions_by_user_endpoint
+        }))
+    };
+    assert_eq!(endpoints(|_| {}), endpoints(TestHost::restart));
 }
