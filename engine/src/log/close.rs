@@ -186,9 +186,7 @@ impl State {
 
     /// Closes the files. Later calls on the log fail for this reason.
     fn release(&mut self, reason: &'static str) {
-        for segment in self.closed.values_mut() {
-            segment.release();
-        }
+        self.closed.release_if(|_| true);
         self.active.segment.release();
         self.leave_journal();
         self.fault.get_or_insert(DiskFault {

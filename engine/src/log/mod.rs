@@ -12,6 +12,7 @@ pub(crate) mod append;
 pub(crate) mod check;
 pub mod checkpoint;
 pub(crate) mod close;
+mod closed_segments;
 pub(crate) mod commit;
 pub(crate) mod compaction;
 pub(crate) mod config;

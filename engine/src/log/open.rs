@@ -1,12 +1,12 @@
 //! Opens a log: runs recovery on a helper thread, and builds the state from its result.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 
 use uuid::Uuid;
 
+use super::closed_segments::ClosedSegments;
 use super::compaction::Progress;
 use super::config::LogConfig;
 use super::durable_start::DurableStart;
@@ -95,11 +95,10 @@ impl Identity {
             next_segment_id += 1;
             Segment::new(next_segment_id, found.base_offset, found.size_bytes)
         };
-        let closed: BTreeMap<_, _> = loaded
-            .closed
-            .iter()
-            .map(|found| (found.base_offset, segment(found)))
-            .collect();
+        let mut closed = ClosedSegments::default();
+        for found in &loaded.closed {
+            closed.insert(segment(found));
+        }
         let active = ActiveSegment::new(segment(&loaded.active), loaded.active_index, &self.config, now);
         let mut flush = FlushState::new(loaded.end_offset);
         if loaded.has_epoch_file {

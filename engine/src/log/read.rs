@@ -209,7 +209,6 @@ impl State {
             return read;
         }
         let slice = self.slice(&written, read_from);
-        self.limit_open_files();
         let Some(mut slice) = slice.map_err(|error| self.read_error(from, error))? else {
             // Compaction has left a gap from `from` to the end of the files. The next batch may be only in memory.
             let after_gap = unwritten.and_then(|from| self.slice_of_tail(&Span { from, ..span }));

@@ -117,13 +117,10 @@ impl State {
             return self.next_expiry_in_tiers(tiering);
         }
         let retention_ms = self.config.retention_ms;
-        let Some(first) = self.base_offsets().into_iter().next() else {
-            return Ok(None);
-        };
         if !self.config.cleanup_policy.delete || retention_ms < 0 {
             return Ok(None);
         }
-        let youngest = self.youngest(first)?;
+        let youngest = self.youngest(self.floor_segment(Offset::ZERO))?;
         Ok(Some(Timestamp(youngest.0.saturating_add(retention_ms))))
     }
 
@@ -190,7 +187,6 @@ impl State {
                 expired.base_offsets.push((base_offset, Removal::BeforeStart));
             }
         }
-        self.limit_open_files();
         Ok(expired)
     }
 

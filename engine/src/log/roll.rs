@@ -186,7 +186,7 @@ impl State {
             self.preallocate();
         }
         let closed_base = closed.segment.base_offset;
-        self.closed.insert(closed_base, closed.segment);
+        self.closed.insert(closed.segment);
         match base_offset == self.end_offset {
             true => self.note_segment_end(closed_base, true),
             false => self.accept_gap_before(base_offset),

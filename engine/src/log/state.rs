@@ -10,6 +10,7 @@ use std::sync::Arc;
 use reactor::{Instant, Task};
 use uuid::Uuid;
 
+use super::closed_segments::ClosedSegments;
 use super::compaction;
 use super::config::LogConfig;
 use super::durable_start::DurableStart;
@@ -127,7 +128,7 @@ pub(crate) struct State {
     pub(crate) partition: Arc<str>,
     pub(crate) topic_id: Option<Uuid>,
     pub(crate) config: Rc<LogConfig>,
-    pub(crate) closed: BTreeMap<Offset, Segment>,
+    pub(crate) closed: ClosedSegments,
     pub(crate) active: ActiveSegment,
     /// Start of the whole log, the remote log included.
     pub(crate) log_start: Offset,
@@ -161,9 +162,6 @@ pub(crate) struct State {
     pub(crate) spares: Spares,
 }
 
-/// Closed segments whose files stay open. More readers at different old offsets reopen their file for each read (2.8
-/// us).
-const OPEN_CLOSED_MAX: usize = 4;
 /// A file that is idle for this time is closed.
 const IDLE_FILE_MS: u64 = 60_000;
 
@@ -204,11 +202,7 @@ impl State {
     }
 
     pub(crate) fn size_bytes(&self) -> u64 {
-        self.closed
-            .values()
-            .map(|segment| segment.size_bytes)
-            .sum::<u64>()
-            + self.active.segment.size_bytes
+        self.closed.size_bytes() + self.active.segment.size_bytes
     }
 
     pub(crate) fn latest_epoch(&self) -> Option<LeaderEpoch> {
@@ -325,46 +319,22 @@ impl State {
         self.closed.get_mut(&base_offset).map(|segment| (segment, dir))
     }
 
-    /// Closes the files of idle segments. Of the closed segments, at most [`OPEN_CLOSED_MAX`] stay open: those
-    /// used most recently.
+    /// Closes the files of idle segments.
     pub(crate) fn close_idle_files(&mut self, now: Instant) {
-        let mut open: Vec<(Instant, Offset)> = Vec::new();
-        for (base_offset, segment) in &mut self.closed {
-            if !segment.is_open() {
-                continue;
-            }
-            let idle = now.saturating_since(segment.last_used());
-            if idle.as_millis() >= u128::from(IDLE_FILE_MS) {
-                segment.release();
-            } else {
-                open.push((segment.last_used(), *base_offset));
-            }
-        }
-        open.sort_unstable();
-        let surplus = open.len().saturating_sub(OPEN_CLOSED_MAX);
-        for (_, base_offset) in open.into_iter().take(surplus) {
-            if let Some(segment) = self.closed.get_mut(&base_offset) {
-                segment.release();
-            }
-        }
-        let idle = now.saturating_since(self.active.segment.last_used());
-        if idle.as_millis() >= u128::from(IDLE_FILE_MS) && self.flush.is_clean(self.end_offset) {
+        let is_idle = |segment: &Segment| {
+            now.saturating_since(segment.last_used()).as_millis() >= u128::from(IDLE_FILE_MS)
+        };
+        self.closed.release_if(is_idle);
+        if is_idle(&self.active.segment) && self.flush.is_clean(self.end_offset) {
             self.active.segment.release();
         }
     }
 
     /// Closes the files of all segments that are on stable storage.
     pub(crate) fn release_files(&mut self) {
-        self.closed.values_mut().for_each(Segment::release);
+        self.closed.release_if(|_| true);
         if self.flush.is_clean(self.end_offset) && self.active.tail.unwritten_bytes() == 0 {
             self.active.segment.release();
-        }
-    }
-
-    /// Called after a closed segment was opened, so that a scan does not keep the files of all segments open.
-    pub(crate) fn limit_open_files(&mut self) {
-        if self.closed.values().filter(|segment| segment.is_open()).count() > OPEN_CLOSED_MAX {
-            self.close_idle_files(reactor::now());
         }
     }
 

@@ -30,7 +30,6 @@ impl State {
     ) -> Result<Option<TimestampOffset>, ReadError> {
         self.check_online()?;
         let found = self.settled().and_then(|()| self.find_timestamp(timestamp));
-        self.limit_open_files();
         found.map_err(|error| self.read_error(self.log_start, error))
     }
 
@@ -38,7 +37,6 @@ impl State {
     pub(crate) fn offset_of_max_timestamp(&mut self) -> Result<Option<TimestampOffset>, ReadError> {
         self.check_online()?;
         let found = self.settled().and_then(|()| self.find_max_timestamp());
-        self.limit_open_files();
         found.map_err(|error| self.read_error(self.log_start, error))
     }
 

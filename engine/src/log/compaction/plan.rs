@@ -100,7 +100,6 @@ impl State {
                     break;
                 }
             }
-            self.limit_open_files();
         }
         Ok(uncleanable)
     }
@@ -142,7 +141,6 @@ impl State {
                 break;
             }
         }
-        self.limit_open_files();
         Ok(is_overdue)
     }
 

@@ -68,7 +68,7 @@ impl State {
         if cleaned.has_transactions {
             self.transactions.base_offsets.insert(cleaned.base_offset);
         }
-        self.closed.insert(cleaned.base_offset, segment);
+        self.closed.insert(segment);
         Ok(Some(Swapped {
             segment_id,
             discarded,

@@ -124,11 +124,12 @@ impl Log {
         let written = reactor::background(move || write(&dir, base_offset, &fitting, from, new_size)).await;
         {
             let mut state = self.inner.state.borrow_mut();
-            let segment = state.closed.get_mut(&base_offset);
+            let segment = state.closed.get(&base_offset);
             let Some(segment) = segment.filter(|segment| segment.id == patch.segment_id) else {
                 return Ok(PatchProgress::Complete);
             };
-            segment.rewritten(new_size.filter(|_| written.is_ok()).unwrap_or(segment.size_bytes));
+            let size_bytes = new_size.filter(|_| written.is_ok()).unwrap_or(segment.size_bytes);
+            state.closed.rewritten(base_offset, size_bytes);
             written.map_err(|error| state.refuse("repair segment", error))?;
         }
         if is_complete {

@@ -61,7 +61,6 @@ impl State {
             };
             expired.base_offsets.push((segment.base_offset, removal));
         }
-        self.limit_open_files();
         Ok(expired)
     }
 

@@ -70,7 +70,6 @@ impl Log {
     pub fn segment_timestamp(&self, segment: &LocalSegment) -> Result<Timestamp, ReadError> {
         let mut state = self.inner.state.borrow_mut();
         let youngest = state.youngest(segment.base_offset);
-        state.limit_open_files();
         youngest.map_err(|error| state.read_error(segment.base_offset, error))
     }
 
@@ -168,7 +167,6 @@ impl State {
 
     fn upload_job(&mut self, from: Offset, segment: LocalSegment) -> Result<Job, ReadError> {
         let job = self.collect_upload(from, segment);
-        self.limit_open_files();
         job.map_err(|error| self.read_error(from, error.into()))
     }
 
