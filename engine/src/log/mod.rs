@@ -70,6 +70,7 @@ pub mod time_index;
 pub(crate) mod time_lookup;
 mod transaction_checksums;
 pub mod transaction_index;
+mod transaction_summary;
 mod trash;
 pub(crate) mod truncate;
 pub(crate) mod window;

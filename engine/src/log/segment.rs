@@ -3,7 +3,7 @@
 //! The size and the path of a segment are always known. Its file is opened for the first read or write, and closed
 //! after some idle time. Readers hold clones of the file, so closing or deleting a segment does not disturb them.
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -17,6 +17,7 @@ use super::offset_index::{IndexEntry, OffsetIndex, OffsetIndexFile, damaged, rel
 use super::read_from::{ReadFrom, Within};
 use super::segment_index::{LargestTimestamp, SegmentIndex};
 use super::time_index;
+use super::transaction_summary::TransactionSummary;
 use super::window::{BULK_BYTES, BatchAt, SCAN_BYTES, ScanError, Window};
 use types::{Offset, Timestamp};
 
@@ -32,8 +33,8 @@ pub(crate) struct Segment {
     pub(crate) verified: Timestamp,
     /// A roll or the scrubber has seen that the last batch ends where the next segment begins.
     pub(super) reaches_next: bool,
-    /// CRC of the whole transaction index when it last matched its checksums. It saves a fetch the read of a second file.
-    pub(super) checked_transactions: Cell<Option<u32>>,
+    /// `None` until the transaction index has matched its checksums.
+    pub(super) transaction_summary: RefCell<Option<TransactionSummary>>,
     file: Option<File>,
     /// The same file, open for direct writes. The inner `None`: it could not be opened.
     direct: Option<Option<DirectFile>>,
@@ -55,7 +56,7 @@ impl Segment {
             suffix: Suffix::Live,
             verified: Timestamp::NONE,
             reaches_next: false,
-            checked_transactions: Cell::new(None),
+            transaction_summary: RefCell::new(None),
             file: None,
             direct: None,
             final_bytes: u64::MAX,

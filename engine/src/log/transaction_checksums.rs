@@ -19,6 +19,7 @@ use super::producer_recovery::Known;
 use super::recovery::{Found, RecoveryRules};
 use super::state::State;
 use super::transaction_index::{self, AbortedTransaction, ENTRY_BYTES, read_or_empty};
+use super::transaction_summary::TransactionSummary;
 use super::window::ScanError;
 use crate::batch::crc::crc32c;
 use crate::planted::{self, Bug};
@@ -77,7 +78,7 @@ fn path(dir: &Path, base_offset: Offset) -> PathBuf {
 }
 
 impl State {
-    /// The entries of the transaction index at `path`. Rebuilds a damaged one first.
+    /// Reads the whole transaction index at `path`, and renews its summary. Rebuilds a damaged index first.
     pub(super) fn checked_transactions(
         &self,
         base_offset: Offset,
@@ -87,9 +88,9 @@ impl State {
         let bytes = read_or_empty(path)?;
         let parsed = transaction_index::parse(&bytes)
             .and_then(|entries| self.check_segment(base_offset, &entries).map(|()| entries));
-        let crc = Some(crc32c(&bytes));
+        segment.transaction_summary.take();
         let are_files_changing = segment.suffix != Suffix::Live || self.flush.is_truncating();
-        if are_files_changing || segment.checked_transactions.get() == crc {
+        if are_files_changing {
             return parsed.map_err(|error| transaction_index::invalid(path, &error));
         }
         let checksums = Checksums::load(&self.dir, base_offset)?;
@@ -100,7 +101,9 @@ impl State {
         if !checksums.cover(entries.len()) {
             store(&self.dir, base_offset, 0, &bytes);
         }
-        segment.checked_transactions.set(crc);
+        segment
+            .transaction_summary
+            .replace(Some(TransactionSummary::of(&entries)));
         Ok(entries)
     }
 

@@ -19,6 +19,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::ops::Bound::{Excluded, Unbounded};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -28,8 +29,10 @@ use thiserror::Error;
 use super::file_name::{FileKind, FileName, Suffix};
 use super::handle::Log;
 use super::read::ReadError;
+use super::segment::Segment;
 use super::state::State;
 use super::transaction_checksums::{self, Checksums};
+use super::transaction_summary::Matches;
 use crate::batch::{Batch, ControlRecordType};
 use crate::planted::{self, Bug};
 use types::{Offset, ProducerId};
@@ -57,7 +60,7 @@ impl AbortedTransaction {
         self.last_offset >= from && self.first_offset < below
     }
 
-    fn encode(&self) -> [u8; ENTRY_BYTES] {
+    pub(super) fn encode(&self) -> [u8; ENTRY_BYTES] {
         let mut entry = [0; ENTRY_BYTES];
         let fields = [
             self.producer_id.0,
@@ -269,7 +272,7 @@ pub(crate) struct TransactionIndexes {
 
 impl Log {
     /// The aborted transactions that may have records from `from` up to `below`. A `read_committed` fetch returns them
-    /// with its records. Reads only files of segments that have aborted transactions.
+    /// with its records. Once an index has been checked, only the entries near these offsets are read.
     pub fn aborted_transactions(
         &self,
         from: Offset,
@@ -295,6 +298,10 @@ impl State {
         let (count, entry) = (file.len()? / ENTRY_BYTES as u64, aborted.encode());
         file.write_all_at(&entry, count * ENTRY_BYTES as u64)?;
         transaction_checksums::store(&self.dir, self.active.segment.base_offset, count, &entry);
+        match self.active.segment.transaction_summary.get_mut() {
+            Some(summary) if summary.entry_count() as u64 == count => summary.push(aborted),
+            outdated => *outdated = None,
+        }
         if self
             .transactions
             .base_offsets
@@ -310,6 +317,7 @@ impl State {
 
     /// Removes the last entry, because its marker was not appended.
     pub(crate) fn take_back_aborted(&mut self) -> io::Result<()> {
+        self.active.segment.transaction_summary.take();
         let path = self.active.segment.path(&self.dir, FileKind::TransactionIndex);
         let file = File::open(&path, OpenMode::ReadWrite)?;
         let count = (file.len()? / ENTRY_BYTES as u64).saturating_sub(1);
@@ -323,17 +331,26 @@ impl State {
         below: Offset,
     ) -> io::Result<Vec<AbortedTransaction>> {
         let mut found = Vec::new();
-        for (base, path) in self.transaction_files(from) {
-            for entry in self.checked_transactions(base, &path)? {
-                if entry.touches(from, below) {
-                    found.push(entry);
-                }
-                if entry.last_stable_offset >= below {
-                    return Ok(found);
-                }
+        for segment in self.segments_with_aborts(self.floor_segment(from)) {
+            let matches = self.search_transactions(segment, &(from..below))?;
+            found.extend(matches.aborted);
+            if matches.is_complete {
+                break;
             }
         }
         Ok(found)
+    }
+
+    fn search_transactions(&self, segment: &Segment, offsets: &Range<Offset>) -> io::Result<Matches> {
+        let path = segment.path(&self.dir, FileKind::TransactionIndex);
+        if let Some(summary) = &*segment.transaction_summary.borrow()
+            && let Some(matches) = summary.search(&path, offsets)?
+        {
+            return Ok(matches);
+        }
+        let mut matches = Matches::default();
+        matches.add(&self.checked_transactions(segment.base_offset, &path)?, offsets);
+        Ok(matches)
     }
 
     /// Checks that the entries are of this segment. A file of another segment would hide the transactions that were
@@ -362,25 +379,23 @@ impl State {
         }
     }
 
-    /// The files with transactions that may have records at or after `from`, in order, with the base offsets of their
-    /// segments.
-    pub(crate) fn transaction_files(&self, from: Offset) -> Vec<(Offset, PathBuf)> {
-        let first = self.floor_segment(from);
-        let mut files = self.transaction_files_by_segment();
-        files.retain(|(base, _)| *base >= first);
-        files
+    /// The segments from the base offset `first` on that have a transaction index, in order.
+    fn segments_with_aborts(&self, first: Offset) -> impl Iterator<Item = &Segment> {
+        let active = &self.active.segment;
+        let base_offsets = self.transactions.base_offsets.range(first..);
+        base_offsets.filter_map(move |base| {
+            self.closed
+                .get(base)
+                .or((*base == active.base_offset).then_some(active))
+        })
     }
 
     pub(crate) fn transaction_files_by_segment(&self) -> Vec<(Offset, PathBuf)> {
-        let files = self.transactions.base_offsets.iter().filter_map(|base| {
-            let segment = match self.closed.get(base) {
-                Some(segment) => segment,
-                None if *base == self.active.segment.base_offset => &self.active.segment,
-                None => return None, // retention removed it
-            };
-            Some((*base, segment.path(&self.dir, FileKind::TransactionIndex)))
-        });
-        files.collect()
+        let path = |segment: &Segment| segment.path(&self.dir, FileKind::TransactionIndex);
+        let segments = self.segments_with_aborts(Offset::ZERO);
+        segments
+            .map(|segment| (segment.base_offset, path(segment)))
+            .collect()
     }
 }
 

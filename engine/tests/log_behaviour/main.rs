@@ -3,6 +3,7 @@
 mod append_and_read;
 mod commit;
 mod compaction;
+mod history;
 mod producers;
 mod recovery;
 mod repair;

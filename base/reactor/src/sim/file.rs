@@ -39,6 +39,7 @@ impl SimFile {
                 Ok(()) => machine.file(file.node).map(|content| content.read(buf, offset)),
                 Err(error) => Err(error),
             };
+            machine.counts.read_bytes += read.as_ref().map_or(0, |bytes| *bytes as u64);
             let numbers = [offset, buf.len() as u64];
             machine.trace("read", file.node, numbers, || file.name(), &read);
             read

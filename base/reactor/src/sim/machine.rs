@@ -16,6 +16,7 @@ use crate::chance::Chance;
 pub struct Counts {
     /// Operations that change something or sync.
     pub operations: u64,
+    pub read_bytes: u64,
     pub read_errors: u64,
     pub write_errors: u64,
     pub sync_errors: u64,

@@ -107,15 +107,8 @@ impl State {
     /// Start of the first transaction whose abort marker is not below `synced`. If a power cut removes the marker, the
     /// coordinator writes it again. Until then the records must stay, because readers know of them.
     fn first_of_undecided(&self, synced: Offset) -> io::Result<Option<Offset>> {
-        let mut first = None;
-        for (base_offset, path) in self.transaction_files(synced) {
-            for entry in self.checked_transactions(base_offset, &path)? {
-                if entry.last_offset >= synced {
-                    first = Some(first.map_or(entry.first_offset, |first| entry.first_offset.min(first)));
-                }
-            }
-        }
-        Ok(first)
+        let undecided = self.aborted_transactions(synced, Offset(i64::MAX))?;
+        Ok(undecided.iter().map(|entry| entry.first_offset).min())
     }
 
     /// Whether a dirty record is older than `max.compaction.lag.ms`, judged by the first batch of each dirty segment.

@@ -1,0 +1,67 @@
+//! The cost of an operation does not grow with the history of its log.
+
+use std::path::Path;
+use std::rc::Rc;
+
+use engine::batch::ControlRecordType;
+use engine::log::{Log, LogConfig, OpenState};
+use reactor::sim::{self, Outcome, SimConfig, SimDisk};
+use types::Offset;
+
+use crate::support::*;
+use crate::transactions::{Writer, all_aborted, put};
+
+const DIR: &str = "/topic-0";
+
+/// Runs `test` with a log of one segment on a simulated disk.
+fn with_log<T>(test: impl AsyncFnOnce(Log, &SimDisk) -> T) -> T {
+    let disk = SimDisk::new();
+    let outcome = sim::run(&disk, SimConfig::new(1), async {
+        let opened = Log::open(
+            Path::new(DIR),
+            Rc::new(LogConfig::default()),
+            OpenState::default(),
+            None,
+        )
+        .await;
+        test(opened.unwrap().0, &disk).await
+    });
+    match outcome {
+        Ok(Outcome::Done(result)) => result,
+        _ => panic!("the machine has halted: {:?}", disk.panics()),
+    }
+}
+
+/// Breaks in production: each `read_committed` fetch reads all aborts of its segment.
+#[test]
+fn a_fetch_reads_only_the_aborts_near_its_records() {
+    let read_bytes = |abort_count: usize| {
+        with_log(async |log, disk| {
+            // The long transaction keeps the last stable offset of all other entries at zero, so no search ends early.
+            let (mut long, mut short) = (Writer::new(1), Writer::new(2));
+            long.write(&log, &[("long", None)]).await;
+            for number in 1..abort_count {
+                short.write(&log, &[("short", None)]).await;
+                short.end(&log, ControlRecordType::Abort).await;
+                if number == 100 {
+                    assert_eq!(all_aborted(&log).len(), number);
+                }
+            }
+            long.end(&log, ControlRecordType::Abort).await;
+            let newest = put(&log, "plain", None).await;
+            let read_bytes =
+                [(Offset(1), 2), (Offset(128), 2), (Offset(129), 2), (newest, 0)].map(|(from, count)| {
+                    let before = disk.counts().read_bytes;
+                    assert_eq!(log.aborted_transactions(from, from.next()).unwrap().len(), count);
+                    disk.counts().read_bytes - before
+                });
+            assert_eq!(all_aborted(&log).len(), abort_count);
+            read_bytes
+        })
+    };
+    let two_blocks = 2 * 64 * 34;
+    assert_eq!(
+        [192, 1920].map(read_bytes),
+        [[two_blocks, two_blocks, two_blocks, 0]; 2]
+    );
+}
