@@ -21,7 +21,7 @@
 use bytes::{Buf, BufMut};
 use thiserror::Error;
 
-use super::producer_state::{ProducerEntry, ProducerStates, WrittenBatch};
+use super::producer_state::{BATCHES_KEPT, ProducerEntry, ProducerStates, WrittenBatch};
 use crate::batch::crc::crc32c;
 use crate::planted::{self, Bug};
 use types::{Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
@@ -70,6 +70,11 @@ pub fn encode(states: &ProducerStates, expiration_ms: i64) -> Vec<u8> {
         field.copy_from_slice(&crc.to_be_bytes());
     }
     bytes
+}
+
+/// An upper bound for the size of the snapshot, found without a visit to each producer.
+pub(super) fn bytes_max(states: &ProducerStates) -> u64 {
+    (HEADER_BYTES + states.len() * BATCHES_KEPT * ENTRY_BYTES) as u64
 }
 
 fn put_entry(

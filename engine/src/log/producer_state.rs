@@ -495,19 +495,24 @@ impl ProducerStates {
 
     /// Removes producers that have been silent for `expiration_ms`.
     pub fn expire(&mut self, now: Timestamp, expiration_ms: i64) {
-        self.producers
-            .retain(|_, entry| !entry.is_expired(now, expiration_ms));
+        self.retain(|_, entry| !entry.is_expired(now, expiration_ms));
     }
 
     /// Removes the producers with an id below `id` that have no open transaction and no batch from `offset` on.
     pub fn forget_before(&mut self, id: ProducerId, offset: Offset) {
-        self.producers.retain(|known, entry| {
+        self.retain(|known, entry| {
             *known >= id
                 || entry.current_transaction_start.is_some()
                 || entry
                     .last_batch()
                     .is_some_and(|batch| batch.last_offset >= offset)
         });
+    }
+
+    /// Also frees the memory of the removed producers. The table keeps room for as many again as remain.
+    fn retain(&mut self, is_kept: impl FnMut(&ProducerId, &mut ProducerEntry) -> bool) {
+        self.producers.retain(is_kept);
+        self.producers.shrink_to(2 * self.producers.len());
     }
 
     /// Removes a quarter of the producers at once, so that the sort is rare.

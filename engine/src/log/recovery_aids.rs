@@ -9,8 +9,12 @@ use super::state::State;
 use super::{offset_index, time_index};
 use types::Offset;
 
+/// Between two snapshots, a log grows by at least this many times their size. Each one repeats all producers that have not expired.
+const GROWTH_PER_SNAPSHOT: u64 = 8;
+
 impl State {
-    /// The files for the current end of the log. `None` if less than `every_bytes` were appended since the last ones.
+    /// The files for the current end of the log. `None` if less than `every_bytes` were appended since the last ones,
+    /// or too few for the size of the snapshot.
     pub(crate) fn recovery_aids(&self, every_bytes: u64) -> Option<RecoveryAids> {
         let offset = self.end_offset;
         let unaided = self
@@ -18,6 +22,8 @@ impl State {
             .segment
             .size_bytes
             .saturating_sub(self.active.aided_bytes);
+        let every_bytes =
+            every_bytes.max(GROWTH_PER_SNAPSHOT * producer_snapshot::bytes_max(&self.producers));
         if unaided < every_bytes || self.snapshots.contains(offset) {
             return None;
         }

@@ -11,14 +11,12 @@ use types::Offset;
 use crate::support::*;
 use crate::transactions::{Writer, all_aborted, put};
 
-const DIR: &str = "/topic-0";
-
 /// Runs `test` with a log of one segment on a simulated disk.
 fn with_log<T>(test: impl AsyncFnOnce(Log, &SimDisk) -> T) -> T {
     let disk = SimDisk::new();
     let outcome = sim::run(&disk, SimConfig::new(1), async {
         let opened = Log::open(
-            Path::new(DIR),
+            Path::new("/topic-0"),
             Rc::new(LogConfig::default()),
             OpenState::default(),
             None,
@@ -64,4 +62,48 @@ fn a_fetch_reads_only_the_aborts_near_its_records() {
         [192, 1920].map(read_bytes),
         [[two_blocks, two_blocks, two_blocks, 0]; 2]
     );
+}
+
+/// Breaks in production: a partition with many short-lived producers writes more bytes of snapshots than of records.
+#[test]
+fn snapshots_are_a_small_part_of_the_written_bytes() {
+    for producer_count in [1_200, 12_000] {
+        run(async {
+            let fixture = Fixture::new();
+            let log = fixture.open(LogConfig::default()).await;
+            for (id, sequence) in
+                (0..producer_count).flat_map(|id| (0..5).map(move |sequence| (id, sequence)))
+            {
+                append(
+                    &log,
+                    from_producer(
+                        Producer {
+                            id,
+                            epoch: 0,
+                            sequence,
+                        },
+                        1,
+                    ),
+                );
+            }
+            let snapshot = loop {
+                produce(&log, batch(1, NOW.0, 1_000_000)).await;
+                if let Some(name) = fixture
+                    .names()
+                    .into_iter()
+                    .find(|name| name.ends_with(".snapshot"))
+                {
+                    break std::fs::metadata(fixture.path(&name)).unwrap();
+                }
+                assert!(
+                    log.size_bytes() < 32 << 20,
+                    "a start would read the whole segment"
+                );
+            };
+            assert!(
+                snapshot.len() <= log.size_bytes() / 8,
+                "{producer_count} producers"
+            );
+        });
+    }
 }

@@ -314,3 +314,20 @@ fn a_producer_that_copies_old_records_is_not_the_first_to_be_forgotten() {
     assert!(states.get(ProducerId(-7)).is_some());
     assert!(states.get(ProducerId(0)).is_none());
 }
+
+/// Breaks in production: each partition keeps the memory for the most producers that it has ever had.
+#[test]
+fn expired_producers_keep_no_memory() {
+    let table_bytes = |count: i64| {
+        let entries = (0..count).map(|id| {
+            let mut entry = ProducerEntry::new(ProducerEpoch(0));
+            entry.last_timestamp = Timestamp(id);
+            (ProducerId(id), entry)
+        });
+        let mut states = ProducerStates::from_entries(Offset(0), entries, Timestamp(0), 4);
+        states.expire(Timestamp(count), 4);
+        assert_eq!(states.len(), 3);
+        states.producers.allocation_size()
+    };
+    assert_eq!(table_bytes(100), table_bytes(1000));
+}
