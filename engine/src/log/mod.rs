@@ -9,6 +9,7 @@
 //! Committed records survive a power failure, except with [`Durability::PageCache`].
 
 pub(crate) mod append;
+mod cache_budget;
 pub(crate) mod check;
 pub mod checkpoint;
 pub(crate) mod close;
@@ -77,6 +78,7 @@ pub(crate) mod window;
 mod write_slots;
 
 pub use append::{AppendContext, AppendError, Appended};
+pub use cache_budget::CacheBudget;
 pub use check::{CheckStart, CheckedSegment, check_segment};
 pub use compaction::{CompactError, Compacted};
 pub use config::{CleanupPolicy, Durability, LogConfig};

@@ -4,9 +4,9 @@
 //! file decides how long. The newest records of the shard stay for readers that arrive. Older ones stay while a reader of
 //! their log has a [`Claim`] on them. So without readers that are behind, the writes reuse a few regions.
 //!
-//! All logs of a shard share one limit. At the limit, the backlogs of absent consumers go first, then the records of
-//! readers that need the files anyway, then the oldest ones. Each claim has its own regions. Otherwise a few records of a
-//! slow reader would keep every region in use.
+//! All logs of a shard share one limit, its part of the [`CacheBudget`]. At the limit, the backlogs of absent consumers go first, then
+//! the records of readers that need the files anyway, then the oldest ones. Each claim has its own regions. Otherwise a few records of
+//! a slow reader would keep every region in use.
 //!
 //! The limit covers the arena with its padding, the lists of batches, and batches outside of the arena: those that were
 //! written through the page cache, and huge ones.
@@ -15,11 +15,12 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use reactor::{AlignedBuf, Arena, Instant};
 
+use super::cache_budget::{Allowance, CacheBudget, Usage};
 use super::handle::Inner as LogInner;
 use super::readers::{AGE_MAX, Claim};
 use crate::thresholds::{self, Guarded};
@@ -58,11 +59,9 @@ pub struct RecordCache {
 
 #[derive(Debug)]
 struct Shared {
-    /// Maximum bytes of all shards together. May change at any time.
-    limit: Arc<AtomicU64>,
-    /// The bytes to which `limit` would rise if the cache filled up.
-    attainable: Arc<AtomicU64>,
-    shard_count: u64,
+    allowance: Allowance,
+    /// [`Shared::turnover_bytes`] at the last renewal of the allowance.
+    renewed_at_bytes: Cell<u64>,
     arena: Arena,
     /// For each claim, the logs whose oldest chunk has it, by the number of that chunk. A chunk is listed as
     /// [`Claim::Newest`] until its log has examined it.
@@ -158,24 +157,22 @@ impl Default for RecordCache {
 }
 
 impl RecordCache {
-    /// The cache of one of `shard_count` shards, which share a limit in bytes.
+    /// A cache with a budget of its own: a limit in bytes for `shard_count` shards, of which the others stay idle.
     pub fn new(limit: Arc<AtomicU64>, shard_count: usize) -> RecordCache {
-        RecordCache::growing(limit.clone(), limit, shard_count)
+        RecordCache::sharing(CacheBudget::new(limit.clone(), limit, shard_count))
     }
 
-    /// Like [`Self::new`], for a `limit` that rises up to `attainable` while the cache fills.
-    pub fn growing(limit: Arc<AtomicU64>, attainable: Arc<AtomicU64>, shard_count: usize) -> RecordCache {
-        let shard_count = shard_count.max(1) as u64;
+    /// The cache of one of the shards that share `budget`.
+    pub fn sharing(budget: Arc<CacheBudget>) -> RecordCache {
+        let allowance = Allowance::new(budget);
         let region_bytes = thresholds::pick(REGION_BYTES, REGION_BYTES_SIMULATED);
-        let newest_bytes = newest_bytes(limit.load(Ordering::Relaxed) / shard_count, shard_count);
-        let small_bytes = (newest_bytes / REGIONS_MIN).max(SMALL_REGION_BYTES_MIN);
+        let small_bytes = (newest_bytes(&allowance) / REGIONS_MIN).max(SMALL_REGION_BYTES_MIN);
         let small_bytes = small_bytes.next_power_of_two().min(region_bytes);
         let arena = Arena::new(small_bytes as usize, region_bytes as usize);
         arena.lend_to_first_reader(Claim::Backlog as u8);
         let shared = Rc::new(Shared {
-            limit,
-            attainable,
-            shard_count,
+            allowance,
+            renewed_at_bytes: Cell::default(),
             arena,
             logs: Default::default(),
             chunks_added: Cell::default(),
@@ -191,22 +188,16 @@ impl RecordCache {
     }
 
     pub(super) fn is_enabled(&self) -> bool {
-        self.bytes_max() > 0
-    }
-
-    /// The limit of this shard.
-    pub(super) fn bytes_max(&self) -> u64 {
-        self.shared.bytes_max()
+        self.shared.allowance.equal_part_bytes() > 0
     }
 
     /// The largest lag for which this shard keeps records. With its present limit instead, an empty cache would never grow.
     pub(super) fn attainable_bytes(&self) -> u64 {
-        let attainable = self.shared.attainable.load(Ordering::Relaxed) / self.shared.shard_count;
-        attainable.max(self.bytes_max())
+        self.shared.allowance.attainable_bytes()
     }
 
     pub(super) fn shard_count(&self) -> u64 {
-        self.shared.shard_count
+        self.shared.allowance.shard_count()
     }
 
     /// Whether a chunk stays although its log has no reader.
@@ -378,7 +369,27 @@ impl Shared {
     }
 
     fn bytes_max(&self) -> u64 {
-        self.limit.load(Ordering::Relaxed) / self.shard_count
+        self.allowance.bytes()
+    }
+
+    /// Changes when the cache takes records or regions. A full cache must renew its allowance, too: other shards may need memory.
+    fn turnover_bytes(&self) -> u64 {
+        self.taken_bytes.get() + self.arena.bytes()
+    }
+
+    fn renew_allowance(&self) {
+        let heap_bytes = self.kept.get().heap_bytes;
+        self.allowance.renew(Usage {
+            used_bytes: self.arena.used_bytes() + heap_bytes,
+            held_bytes: self.arena.bytes() + heap_bytes,
+        });
+        self.renewed_at_bytes.set(self.turnover_bytes());
+    }
+
+    fn renew_allowance_if_due(&self) {
+        if self.turnover_bytes().abs_diff(self.renewed_at_bytes.get()) >= Allowance::renewal_bytes() {
+            self.renew_allowance();
+        }
     }
 
     fn arena_bytes_max(&self) -> u64 {
@@ -387,10 +398,11 @@ impl Shared {
 
     fn count_taken(&self, bytes: u64) {
         self.taken_bytes.set(self.taken_bytes.get() + bytes);
+        self.renew_allowance_if_due();
     }
 
     fn is_newest(&self, chunk: &Chunk) -> bool {
-        self.taken_bytes.get() - chunk.taken_bytes < newest_bytes(self.bytes_max(), self.shard_count)
+        self.taken_bytes.get() - chunk.taken_bytes < newest_bytes(&self.allowance)
     }
 
     /// The log whose oldest chunk must go because of the limit.
@@ -454,7 +466,8 @@ impl Shared {
             if returned == 0 {
                 return;
             }
-            // A limit below the size means that the machine is short of memory, which cannot wait.
+            self.renew_allowance_if_due();
+            // A limit below the size means that the machine or another shard is short of memory, which cannot wait.
             if self.arena.bytes() <= bytes_max {
                 reactor::sleep(Duration::from_millis(1000 * returned / RETURNED_BYTES_PER_SECOND)).await;
             }
@@ -462,10 +475,10 @@ impl Shared {
     }
 }
 
-/// Memory for the newest records of a shard whose limit is `bytes_max`.
-fn newest_bytes(bytes_max: u64, shard_count: u64) -> u64 {
-    let of_shard = (NEWEST_BYTES / shard_count).max(NEWEST_BYTES_MIN);
-    thresholds::pick(of_shard, NEWEST_BYTES_SIMULATED).min(bytes_max / PART_FOR_NEWEST_MAX)
+/// Memory for the newest records of a shard.
+fn newest_bytes(allowance: &Allowance) -> u64 {
+    let of_shard = (NEWEST_BYTES / allowance.shard_count()).max(NEWEST_BYTES_MIN);
+    thresholds::pick(of_shard, NEWEST_BYTES_SIMULATED).min(allowance.equal_part_bytes() / PART_FOR_NEWEST_MAX)
 }
 
 /// Runs while the cache has records or memory.
@@ -475,12 +488,16 @@ async fn watch(shared: Rc<Shared>) {
         reactor::sleep(next_look.saturating_since(reactor::now())).await;
         // Before the eviction: a busy log will fill the regions again that become free now.
         let needed_bytes = shared.arena.needed_bytes();
+        shared.renew_allowance();
         shared.evict_unclaimed().await;
         while shared.evict() {
             reactor::yield_turn().await;
         }
         next_look = reactor::now() + LOOK_EVERY;
         shared.shrink(needed_bytes, next_look).await;
+        shared.renew_allowance();
     }
+    // The last records may have left before this task first ran.
+    shared.renew_allowance();
     shared.is_watched.set(false);
 }

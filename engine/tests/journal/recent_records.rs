@@ -7,7 +7,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use engine::journal::{Journal, JournalConfig, Ring};
-use engine::log::{Log, LogConfig, OpenState, Prefer, ReadFrom, ReaderId, RecordCache, partition_metadata};
+use engine::log::{
+    CacheBudget, Log, LogConfig, OpenState, Prefer, ReadFrom, ReaderId, RecordCache, partition_metadata,
+};
 use reactor::sim::{self, Outcome, SimConfig, SimDisk};
 use reactor::{SendChunk, disk, sleep};
 use types::Offset;
@@ -28,6 +30,7 @@ struct Shard {
     cache: RecordCache,
     /// The present limit of all shards. It begins at the bytes that the cache may attain.
     limit: Arc<AtomicU64>,
+    budget: Arc<CacheBudget>,
     journal: Journal,
 }
 
@@ -35,12 +38,14 @@ fn on_shard(cache_bytes: u64, test: impl AsyncFnOnce(Shard)) {
     let outcome = sim::run(&SimDisk::new(), SimConfig::new(1), async {
         let limit = Arc::new(AtomicU64::new(cache_bytes * SHARD_COUNT));
         let attainable = Arc::new(AtomicU64::new(cache_bytes * SHARD_COUNT));
-        let cache = RecordCache::growing(limit.clone(), attainable, SHARD_COUNT as usize);
+        let budget = CacheBudget::new(limit.clone(), attainable, SHARD_COUNT as usize);
+        let cache = RecordCache::sharing(budget.clone());
         disk::create_dir_all(Path::new("/logs")).expect("a directory");
         let journal = journal_in(Path::new("/logs"), bypassed_journal(), &cache).await;
         test(Shard {
             cache,
             limit,
+            budget,
             journal,
         })
         .await;
@@ -49,6 +54,17 @@ fn on_shard(cache_bytes: u64, test: impl AsyncFnOnce(Shard)) {
 }
 
 impl Shard {
+    /// Another shard of the same broker.
+    fn sibling(&self) -> Shard {
+        let cache = RecordCache::sharing(self.budget.clone());
+        Shard {
+            journal: Journal::join(self.journal.ring(), cache.clone()).expect("an open journal"),
+            cache,
+            limit: self.limit.clone(),
+            budget: self.budget.clone(),
+        }
+    }
+
     async fn log(&self, topic: &str) -> Log {
         let dir = Path::new("/logs").join(format!("{topic}-0"));
         disk::create_dir_all(&dir).expect("a directory");
@@ -327,6 +343,27 @@ fn a_backlog_gives_way_to_present_consumers_and_to_a_lower_limit() {
         shard.limit.store(MIB * SHARD_COUNT, Ordering::Relaxed);
         sleep(3 * SECOND).await;
         assert!(shard.memory_bytes() <= MIB && !is_cached(75));
+    });
+}
+
+/// Breaks in production: the consumer of one busy partition reads the disk while the caches of all other shards are empty.
+#[test]
+fn a_shard_borrows_the_memory_of_idle_shards_and_gives_it_back() {
+    const LIMIT: u64 = 16 * MIB;
+    engine::thresholds::lower();
+    on_shard(LIMIT / SHARD_COUNT, async |first| {
+        let second = first.sibling();
+        let (early, late) = (first.log("early").await, second.log("late").await);
+        produce_large(&early, 300).await;
+        assert!(first.cache.metrics().bytes > LIMIT / 4 * 3);
+        for _ in 0..400 {
+            produce_large(&late, 1).await;
+            assert!(first.memory_bytes() + second.memory_bytes() <= LIMIT);
+            sleep(SECOND).await;
+        }
+        for shard in [first, second] {
+            assert!(shard.cache.metrics().bytes > LIMIT / 8 * 3);
+        }
     });
 }
 

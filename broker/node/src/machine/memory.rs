@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use engine::log::RecordCache;
+use engine::log::{CacheBudget, RecordCache};
 use reactor::FreeMemory;
 
 use super::memory_plan::CACHE_BYTES_MIN;
@@ -20,21 +20,24 @@ pub struct CacheLimit {
     wanted: u64,
     current: Arc<AtomicU64>,
     attainable: Arc<AtomicU64>,
+    budget: Arc<CacheBudget>,
 }
 
 impl CacheLimit {
     pub fn new(wanted: u64, shard_count: usize) -> CacheLimit {
+        let [current, attainable] = [wanted; 2].map(|bytes| Arc::new(AtomicU64::new(bytes)));
         CacheLimit {
             shard_count,
             wanted,
-            current: Arc::new(wanted.into()),
-            attainable: Arc::new(wanted.into()),
+            budget: CacheBudget::new(current.clone(), attainable.clone(), shard_count),
+            current,
+            attainable,
         }
     }
 
     /// The cache of one shard.
     pub fn cache(&self) -> RecordCache {
-        RecordCache::growing(self.current.clone(), self.attainable.clone(), self.shard_count)
+        RecordCache::sharing(self.budget.clone())
     }
 
     /// Adapts the limit for ever.

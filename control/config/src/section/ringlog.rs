@@ -241,7 +241,7 @@ pub(super) const SECTION: Section = Section {
             .doc(
                 "Most memory for recent records of busy partitions, from which consumers and followers are served. \
                  It grows while they are behind, were stopped in the last 20 minutes, or have yet to read a new partition, \
-                 and shrinks while memory is short. Each core gets an equal part, at least 16 MiB. -1: 60 % of the \
+                 and shrinks while memory is short. The cores share it, and each gets at least 16 MiB. -1: 60 % of the \
                  memory that the process may use, after 256 MiB for each core, or less if requests and responses need the rest.",
             ),
         string("ringlog.journal.dir").doc(
