@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
@@ -17,8 +18,8 @@ const THREADS_MAX: usize = 8;
 const QUEUE_MAX: usize = 1024;
 const FULL_RETRY: Duration = Duration::from_millis(1);
 const IDLE_MAX: Duration = Duration::from_secs(10);
-/// One thread for idle work. More threads would only compete with each other for the idle time.
-const IDLE_THREADS_MAX: usize = 1;
+/// Compaction and scrubbing get one thread for so many shards. Their priority does not protect the shards from a container's CPU quota.
+const SHARDS_PER_UPKEEP_THREAD: usize = 4;
 /// A few, so that one call that waits for a name server does not hold up all others. A guess.
 const FOREIGN_THREADS_MAX: usize = 4;
 /// Each waits for one answer of a name server. A slow name takes up to five, so the names of 25 dead brokers delay no other name.
@@ -50,8 +51,8 @@ enum Class {
     Ordinary,
     /// Low priority for the processor, ordinary priority for the disk.
     LowPriority,
-    /// Uses disk and processor only when no other thread needs them.
-    Idle,
+    /// Low priority for the processor and the disk. With the idle priorities, a busy broker would hardly compact its logs.
+    Upkeep,
     /// Calls libraries of the system that may wait for other machines. Ordinary jobs, such as syncs, never wait behind it.
     Foreign,
     /// Resolves host names.
@@ -65,6 +66,13 @@ enum Class {
     OfLowered,
 }
 
+static UPKEEP_THREADS_MAX: AtomicUsize = AtomicUsize::new(1);
+
+/// Gives [`background_upkeep`] enough threads for a process with so many shards.
+pub fn scale_upkeep(shard_count: usize) {
+    UPKEEP_THREADS_MAX.fetch_max(shard_count.div_ceil(SHARDS_PER_UPKEEP_THREAD), Ordering::Relaxed);
+}
+
 thread_local!(static IS_LOWERED: Cell<bool> = const { Cell::new(false) });
 
 /// Gives this thread and its helpers low priority for the processor (nice 10), for good. Other threads that wake do not wait
@@ -74,11 +82,15 @@ pub fn lower_priority() {
         return;
     }
     IS_LOWERED.set(true);
-    // A seccomp profile may forbid the first call.
-    let lowered = sys::thread::set_nice_and_slice(LOW_PRIORITY_NICE, LOWERED_SLICE);
-    if let Err(error) = lowered.or_else(|_| sys::thread::set_nice(LOW_PRIORITY_NICE)) {
+    if let Err(error) = lower_cpu_priority() {
         tracing::warn!(%error, "cannot lower the priority of a thread");
     }
+}
+
+fn lower_cpu_priority() -> std::io::Result<()> {
+    // A seccomp profile may forbid the first call.
+    sys::thread::set_nice_and_slice(LOW_PRIORITY_NICE, LOWERED_SLICE)
+        .or_else(|_| sys::thread::set_nice(LOW_PRIORITY_NICE))
 }
 
 struct Pool {
@@ -90,7 +102,7 @@ struct Pool {
 fn pool(class: Class) -> &'static Pool {
     static ORDINARY: OnceLock<Pool> = OnceLock::new();
     static LOW_PRIORITY: OnceLock<Pool> = OnceLock::new();
-    static IDLE: OnceLock<Pool> = OnceLock::new();
+    static UPKEEP: OnceLock<Pool> = OnceLock::new();
     static FOREIGN: OnceLock<Pool> = OnceLock::new();
     static LOOKUP: OnceLock<Pool> = OnceLock::new();
     static DISK: OnceLock<Pool> = OnceLock::new();
@@ -100,7 +112,7 @@ fn pool(class: Class) -> &'static Pool {
     let pool = match class {
         Class::Ordinary => &ORDINARY,
         Class::LowPriority => &LOW_PRIORITY,
-        Class::Idle => &IDLE,
+        Class::Upkeep => &UPKEEP,
         Class::Foreign => &FOREIGN,
         Class::Lookup => &LOOKUP,
         Class::Disk => &DISK,
@@ -130,7 +142,7 @@ impl Pool {
         let (name, threads_max) = match self.class {
             Class::Ordinary => ("helper", THREADS_MAX),
             Class::LowPriority | Class::OfLowered => ("nice-helper", THREADS_MAX),
-            Class::Idle => ("idle-helper", IDLE_THREADS_MAX),
+            Class::Upkeep => ("upkeep-helper", UPKEEP_THREADS_MAX.load(Ordering::Relaxed)),
             Class::Foreign => ("library-helper", FOREIGN_THREADS_MAX),
             Class::Lookup => ("name-helper", LOOKUP_THREADS_MAX),
             Class::Disk => ("disk-helper", DISK_THREADS_MAX),
@@ -165,7 +177,7 @@ impl Pool {
         let lowered = match self.class {
             Class::Ordinary | Class::Foreign | Class::Lookup | Class::Disk | Class::Removal => Ok(()),
             Class::LowPriority | Class::OfLowered => sys::thread::set_nice(LOW_PRIORITY_NICE),
-            Class::Idle => sys::thread::set_idle_priority(),
+            Class::Upkeep => lower_cpu_priority().and(sys::thread::lower_disk_priority()),
         };
         if let Err(error) = lowered {
             tracing::warn!(%error, "cannot lower the priority of a helper thread");
@@ -221,13 +233,13 @@ pub async fn background_low_priority<T: Send + 'static>(f: impl FnOnce() -> T + 
     run_on(Class::LowPriority, f).await
 }
 
-/// Like [`background`], on a thread that uses disk (`IOPRIO_CLASS_IDLE`) and processor (nice 19) only when no other
-/// thread needs them. The process has one such thread, so split long work into steps of some milliseconds.
+/// Like [`background`], on a thread with low priority for the processor (nice 10) and the disk. Several shards share each such
+/// thread ([`scale_upkeep`]), so split long work into steps of some milliseconds.
 ///
 /// # Panics
 /// With the panic of `f`, in the task that awaits.
-pub async fn background_idle<T: Send + 'static>(f: impl FnOnce() -> T + Send + 'static) -> T {
-    run_on(Class::Idle, f).await
+pub async fn background_upkeep<T: Send + 'static>(f: impl FnOnce() -> T + Send + 'static) -> T {
+    run_on(Class::Upkeep, f).await
 }
 
 /// Like [`background`], for calls of libraries that may wait for other machines. At most 4 of them run.
@@ -294,16 +306,35 @@ async fn submit(class: Class, mut job: Job) {
 mod tests {
     use super::*;
 
+    /// A pool of its own, because other tests may have started the threads of the common ones.
+    fn upkeep_pool() -> &'static Pool {
+        Box::leak(Box::new(Pool {
+            class: Class::Upkeep,
+            state: Mutex::default(),
+            work: Condvar::new(),
+        }))
+    }
+
+    /// Breaks in production: one thread compacts the logs of 64 shards, and the disk fills up.
+    #[test]
+    fn upkeep_threads_follow_the_shards() {
+        static GATE: Mutex<()> = Mutex::new(());
+        let _closed = GATE.lock().unwrap();
+        for (shard_count, thread_count) in [(4, 1), (40, 10)] {
+            scale_upkeep(shard_count);
+            let pool = upkeep_pool();
+            for _ in 0..shard_count {
+                assert!(pool.submit(Box::new(|| drop(GATE.lock()))).is_ok());
+            }
+            assert_eq!(pool.lock().threads, thread_count);
+        }
+    }
+
     /// Breaks in production: compaction gets a seventieth of one busy core, while the other cores are idle.
     #[test]
     fn helpers_do_not_inherit_the_core_of_a_shard() {
         let all = sys::thread::allowed();
-        // A pool of its own, because other tests may have started the threads of the common ones.
-        let pool: &'static Pool = Box::leak(Box::new(Pool {
-            class: Class::Idle,
-            state: Mutex::default(),
-            work: Condvar::new(),
-        }));
+        let pool = upkeep_pool();
         let (sender, found) = std::sync::mpsc::channel();
         let core = all[0];
         let shard = std::thread::spawn(move || {

@@ -99,8 +99,8 @@ pub use aligned::{AlignedBuf, BLOCK_BYTES};
 pub use allocator::Allocator;
 pub use arena::Arena;
 pub use background::{
-    background, background_disk, background_foreign, background_idle, background_low_priority,
-    has_free_helper, lower_priority,
+    background, background_disk, background_foreign, background_low_priority, background_upkeep,
+    has_free_helper, lower_priority, scale_upkeep,
 };
 pub use chance::Chance;
 pub use clock::{Instant, fill_with_random, now, random_bytes, random_u64, wall_ms};

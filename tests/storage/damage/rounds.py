@@ -26,7 +26,7 @@ TRANSACTION_PARTITIONS = 3
 COORDINATOR = "__transaction_state"
 # The scrubber checks only closed segments.
 SEGMENTS = {"segment_ms": "1500"}
-# The scrubber runs at idle priority, so the load must leave it some processor time.
+# The scrubber runs at low priority, so the load must leave it some processor time.
 INTERVALS_US = {"java": 50_000, "librdkafka": 100_000}
 # Some brokers are back before another one takes over, others after it.
 LONGEST_OUTAGE_SECONDS = 1.5

@@ -53,19 +53,19 @@ pub(crate) fn allowed() -> Vec<usize> {
         .collect()
 }
 
-/// Gives the calling thread the lowest priority for disk and processor.
-pub(crate) fn set_idle_priority() -> io::Result<()> {
+/// Gives the calling thread the lowest priority for the disk at which it still gets a share.
+pub(crate) fn lower_disk_priority() -> io::Result<()> {
     /// `IOPRIO_WHO_PROCESS`: one thread, 0 for the calling one.
     const WHO_PROCESS: libc::c_int = 1;
-    /// `IOPRIO_PRIO_VALUE(IOPRIO_CLASS_IDLE, 0)`.
-    const CLASS_IDLE: libc::c_int = 3 << 13;
-    // SAFETY: no pointers. On Linux 0 names the calling thread to both calls.
+    /// `IOPRIO_PRIO_VALUE(IOPRIO_CLASS_BE, 7)`.
+    const LOWEST_BEST_EFFORT: libc::c_int = (2 << 13) | 7;
+    // SAFETY: no pointers. On Linux 0 names the calling thread.
     unsafe {
-        if libc::syscall(libc::SYS_ioprio_set, WHO_PROCESS, 0, CLASS_IDLE) != 0 {
+        if libc::syscall(libc::SYS_ioprio_set, WHO_PROCESS, 0, LOWEST_BEST_EFFORT) != 0 {
             return Err(io::Error::last_os_error());
         }
     }
-    set_nice(19)
+    Ok(())
 }
 
 /// Lowers the priority of the calling thread for the processor: 0 is normal, 19 the lowest.
@@ -119,13 +119,13 @@ pub(crate) fn sectors_read() -> libc::c_long {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn idle_threads_have_the_idle_class() {
-        // Otherwise compaction would compete with producers for the disk.
-        let class = std::thread::spawn(|| {
-            super::set_idle_priority().unwrap();
+    fn a_lowered_thread_has_the_last_level_of_best_effort() {
+        // At a higher level compaction would compete with producers for the disk. In the idle class it would starve.
+        let priority = std::thread::spawn(|| {
+            super::lower_disk_priority().unwrap();
             // SAFETY: no pointers.
-            unsafe { libc::syscall(libc::SYS_ioprio_get, 1, 0) >> 13 }
+            unsafe { libc::syscall(libc::SYS_ioprio_get, 1, 0) }
         });
-        assert_eq!(class.join().unwrap(), 3);
+        assert_eq!(priority.join().unwrap(), (2 << 13) | 7);
     }
 }

@@ -28,6 +28,7 @@ const RETENTION_CALLS_MAX: usize = 100;
 
 /// Starts the periodic tasks. They end with the shard.
 pub fn start(shard: &Rc<Shard>) {
+    reactor::scale_upkeep(shard.router.shard_count());
     let overflow = shard.clone();
     reactor::spawn(async move { overflow.router.drain_overflow().await }).detach();
     reactor::spawn(upkeep(shard.clone())).detach();

@@ -22,7 +22,8 @@ pub(crate) const REQUEST_BUDGET: &str =
     "ringlog.memory.request.bytes and ringlog.connection.max.inflight limit the requests in flight";
 pub(crate) const KERNEL_BUFFERS: &str = "the kernel sizes socket buffers";
 pub(crate) const BACKLOG: &str = "the queue always holds 1024 connections";
-pub(crate) const CLEANER_SHARDS: &str = "each core compacts its own partitions in the background";
+pub(crate) const CLEANER_SHARDS: &str =
+    "compaction has one thread for every four cores, with its own buffers";
 pub(crate) const PURGATORY: &str = "a finished request leaves the purgatory at once";
 pub(crate) const OFFSETS_PLAIN: &str = "offsets are stored uncompressed";
 pub(crate) const OFFSETS_BUFFER: &str = "buffers have the size of the data";

@@ -201,7 +201,7 @@ pub(super) const SECTION: Section = Section {
             .default("10485760")
             .at_least(1)
             .bytes()
-            .doc("Maximum rate of these checks, shared evenly by the cores. They run at idle I/O priority."),
+            .doc("Maximum rate of these checks, shared evenly by the cores. They run at low I/O priority."),
         long("ringlog.max.decompressed.batch.bytes")
             .default("16777216")
             .between(1, 2_147_483_639)

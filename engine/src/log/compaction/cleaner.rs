@@ -24,7 +24,7 @@ use crate::log::window::BULK_BYTES;
 use crate::planted::{self, Bug};
 use types::Offset;
 
-/// Everything that the idle thread needs to know about the log.
+/// Everything that the helper thread needs to know about the log.
 #[derive(Clone, Debug)]
 pub(super) struct Cleaner {
     pub(super) dir: PathBuf,

@@ -32,8 +32,8 @@
 //! Compaction ends before a segment with unreadable bytes, until retention deletes the segment or it can be read again.
 //! Its keys are unknown, so no tombstone before or behind it can be removed safely.
 //!
-//! Priority: the one idle thread of the process does all reads and writes, in slices of a few MiB, within
-//! `log.cleaner.io.max.bytes.per.second`. It leaves the page cache as it was.
+//! Priority: helper threads of low priority do all reads and writes, in slices of a few MiB, within
+//! `log.cleaner.io.max.bytes.per.second`. They leave the page cache as it was.
 //!
 //! Crash safety of one group:
 //! - The `.cleaned` files are written, synced and renamed to `.swap`, the log last. The directory is synced.

@@ -1,4 +1,4 @@
-//! Runs a compaction in rounds, groups and slices. The idle thread does the work; the shard only swaps segments.
+//! Runs a compaction in rounds, groups and slices. A helper thread does the work; the shard only swaps segments.
 
 use std::io;
 use std::sync::Arc;
@@ -160,7 +160,7 @@ impl Log {
         let mut job = job;
         loop {
             let slice_bytes = pace.slice_bytes();
-            let (back, step) = reactor::background_idle(move || {
+            let (back, step) = reactor::background_upkeep(move || {
                 let step = job.step(slice_bytes);
                 if step.is_err() {
                     job.abandon();
@@ -176,7 +176,7 @@ impl Log {
             pace.spend(step.bytes).await;
             let online = self.inner.state.borrow().check_online();
             if let Err(fault) = online {
-                reactor::background_idle(move || job.abandon()).await;
+                reactor::background_upkeep(move || job.abandon()).await;
                 return Err(fault.into());
             }
         }

@@ -1,4 +1,4 @@
-//! Verifies one segment on the idle thread: the CRC of every batch, and where the log continues after damage.
+//! Verifies one segment on a helper thread: the CRC of every batch, and where the log continues after damage.
 //!
 //! After a bad batch, there are two ways to find the next good one. Both need a second proof, because the length of the
 //! bad batch may be wrong, and a record may contain a copy of another batch:

@@ -1,7 +1,7 @@
 //! Scrubbing: verifies segments that are rarely read, to find disk errors while other replicas still have the records.
 //!
 //! Every closed and synced segment is verified once per period, batch by batch. So is the active one of a replicated log.
-//! An active segment with damage is closed. The work runs on the idle thread, at a limited byte rate. After an unclean start, the
+//! An active segment with damage is closed. The work runs on a helper thread, at a limited byte rate. After an unclean start, the
 //! state of the old segments is unknown, so they are verified first. A segment in which a read fails is verified at once.
 //!
 //! | found | decision |
@@ -239,7 +239,7 @@ impl Log {
         };
         let written = {
             let path = path.clone();
-            reactor::background_idle(move || save(&path, &found)).await
+            reactor::background_upkeep(move || save(&path, &found)).await
         };
         if let Err(error) = written {
             // The quarantine is in effect. After a restart, the scrubber finds the range again.
@@ -264,7 +264,7 @@ async fn verify(log: &Log, job: Job, pace: &mut Pace) -> Result<Option<Job>, Dis
     let mut job = job;
     loop {
         let slice_bytes = pace.slice_bytes();
-        let (back, step) = reactor::background_idle(move || {
+        let (back, step) = reactor::background_upkeep(move || {
             let step = job.step(slice_bytes);
             (job, step)
         })
