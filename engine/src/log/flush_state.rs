@@ -268,11 +268,21 @@ impl FlushState {
     }
 
     pub(crate) fn derived_written(&mut self, path: PathBuf) {
-        self.derived.push(path);
+        // Each abort writes the same transaction index, which needs only one fsync.
+        if !self.derived.contains(&path) {
+            self.derived.push(path);
+        }
     }
 
     pub(crate) fn segment_closed(&mut self, closed: ClosedSync) {
         self.closed.push(closed);
+    }
+
+    /// Whether a sync is due because of the closed segments. Each keeps a descriptor until it is synced.
+    pub(crate) fn has_many_closed(&self) -> bool {
+        /// A guess. Only tiny segments, or timestamps that jump, roll this often between two checkpoints.
+        const CLOSED_MAX: usize = 32;
+        self.closed.len() >= CLOSED_MAX
     }
 
     pub(crate) fn note_append(&mut self, now: Timestamp) {

@@ -117,7 +117,8 @@ impl Log {
             self.inner.tell_journal(&mut state);
             let unsynced = state.end_offset.0 - state.flush.recovery_point().0;
             let is_flush_due = std::mem::take(&mut state.follow_ups.is_flush_due);
-            let is_flush_due = is_flush_due || unsynced >= state.config.flush_messages;
+            let is_flush_due =
+                is_flush_due || unsynced >= state.config.flush_messages || state.flush.has_many_closed();
             (is_flush_due, state.cached.has_unreported())
         };
         if is_cached {

@@ -2,26 +2,21 @@
 
 use std::path::Path;
 use std::rc::Rc;
+use std::time::Duration;
 
 use engine::batch::ControlRecordType;
-use engine::log::{Log, LogConfig, OpenState};
+use engine::log::{Durability, Log, LogConfig, OpenState};
 use reactor::sim::{self, Outcome, SimConfig, SimDisk};
 use types::Offset;
 
 use crate::support::*;
 use crate::transactions::{Writer, all_aborted, put};
 
-/// Runs `test` with a log of one segment on a simulated disk.
-fn with_log<T>(test: impl AsyncFnOnce(Log, &SimDisk) -> T) -> T {
+/// Runs `test` with a log on a simulated disk.
+fn with_log<T>(config: LogConfig, test: impl AsyncFnOnce(Log, &SimDisk) -> T) -> T {
     let disk = SimDisk::new();
     let outcome = sim::run(&disk, SimConfig::new(1), async {
-        let opened = Log::open(
-            Path::new("/topic-0"),
-            Rc::new(LogConfig::default()),
-            OpenState::default(),
-            None,
-        )
-        .await;
+        let opened = Log::open(Path::new("/topic-0"), Rc::new(config), OpenState::default(), None).await;
         test(opened.unwrap().0, &disk).await
     });
     match outcome {
@@ -34,7 +29,7 @@ fn with_log<T>(test: impl AsyncFnOnce(Log, &SimDisk) -> T) -> T {
 #[test]
 fn a_fetch_reads_only_the_aborts_near_its_records() {
     let read_bytes = |abort_count: usize| {
-        with_log(async |log, disk| {
+        with_log(LogConfig::default(), async |log, disk| {
             // The long transaction keeps the last stable offset of all other entries at zero, so no search ends early.
             let (mut long, mut short) = (Writer::new(1), Writer::new(2));
             long.write(&log, &[("long", None)]).await;
@@ -104,6 +99,43 @@ fn snapshots_are_a_small_part_of_the_written_bytes() {
                 snapshot.len() <= log.size_bytes() / 8,
                 "{producer_count} producers"
             );
+        });
+    }
+}
+
+/// Breaks in production: a checkpoint fsyncs the transaction index once for each abort.
+#[test]
+fn a_sync_costs_the_same_after_any_number_of_aborts() {
+    let operation_count = |abort_count| {
+        let config = LogConfig {
+            durability: Durability::PageCache,
+            ..LogConfig::default()
+        };
+        with_log(config, async |log, disk| {
+            let mut writer = Writer::new(1);
+            for _ in 0..abort_count {
+                writer.write(&log, &[("key", None)]).await;
+                writer.end(&log, ControlRecordType::Abort).await;
+            }
+            let before = disk.operations();
+            log.sync().await.unwrap();
+            disk.operations() - before
+        })
+    };
+    assert_eq!(operation_count(5), operation_count(50));
+}
+
+/// Breaks in production: an import of old records rolls hundreds of segments before a checkpoint, and each keeps a descriptor.
+#[test]
+fn few_closed_segments_wait_for_a_sync() {
+    for segment_count in [40, 400] {
+        with_log(small_config(), async |log, _| {
+            for _ in 0..segment_count {
+                append(&log, batch(1, NOW.0, 1500));
+                reactor::sleep(Duration::from_secs(10)).await;
+                assert!(log.end_offset().0 - log.recovery_point().0 <= 32);
+            }
+            assert_eq!(log.segment_count(), segment_count);
         });
     }
 }
