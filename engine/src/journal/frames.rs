@@ -153,9 +153,7 @@ impl Frames {
             self.writes_in_company = WRITES_IN_COMPANY;
         }
         if !self.groups.back().is_some_and(|group| group.has_room(body.len())) {
-            let spare = self.spare_buffers.pop().map(Group::in_buffer);
-            let spare = spare.filter(|group| group.has_room(body.len()));
-            self.open_group(spare.unwrap_or_else(|| Group::new(config.group_bytes_max, body.len())));
+            self.open_usual_group(body.len(), config);
         }
         if let Some(group) = self.groups.back_mut() {
             let before = group.len();
@@ -168,7 +166,7 @@ impl Frames {
     /// Makes sure that another frame is written, even without entries. Returns the sequence of the newest frame.
     pub(super) fn push_nothing(&mut self, config: &JournalConfig) -> u64 {
         if self.groups.is_empty() {
-            self.open_group(Group::new(config.group_bytes_max, 0));
+            self.open_usual_group(0, config);
         }
         self.sequence_to_come()
     }
@@ -178,6 +176,13 @@ impl Frames {
         if let Some(group) = self.groups.back_mut() {
             group.wakers.push(waker.clone());
         }
+    }
+
+    /// Takes a spare buffer if an entry of `body_bytes` fits. Each new buffer would become one more spare after its write.
+    fn open_usual_group(&mut self, body_bytes: usize, config: &JournalConfig) {
+        let spare = self.spare_buffers.pop().map(Group::in_buffer);
+        let spare = spare.filter(|group| group.has_room(body_bytes));
+        self.open_group(spare.unwrap_or_else(|| Group::new(config.group_bytes_max, body_bytes)));
     }
 
     fn open_group(&mut self, mut group: Group) {
