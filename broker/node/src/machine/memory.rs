@@ -40,12 +40,15 @@ impl CacheLimit {
         RecordCache::sharing(self.budget.clone())
     }
 
-    /// Adapts the limit for ever.
+    /// Adapts the limit for ever. Before each look at the memory, the allocator returns its free pages.
     pub async fn watch(&self) {
         let least = CACHE_BYTES_MIN * self.shard_count as u64;
         loop {
             reactor::sleep(LOOK_EVERY).await;
-            let look = || Some((reactor::free_memory()?, reactor::resident_bytes().ok()?));
+            let look = || {
+                reactor::Allocator::purge();
+                Some((reactor::free_memory()?, reactor::resident_bytes().ok()?))
+            };
             if let Some((free, held)) = reactor::background(look).await {
                 let limit = next_limit(self.current.load(Ordering::Relaxed), self.wanted, held, free);
                 self.current.store(limit.max(least), Ordering::Relaxed);
