@@ -100,6 +100,8 @@ pub const FAILOVER: &str = "consumers continue after a failover";
 pub const FAILBACK: &str = "both clusters are equal after a failback";
 /// Consumers ignore a leader whose epoch is below that of a batch which they have read.
 pub const EPOCH_LEAD: &str = "a mirror's leader epoch is above those of its batches";
+/// Topics, groups, producers and connections that are gone keep no memory.
+pub const MEMORY_LEVELS_OFF: &str = "memory levels off";
 /// A partition keeps its replication factor, and loses a replica only when the new ones are in sync.
 pub const COPIES: &str = "a move adds before it removes";
 /// Only a decommission or healing may lower the number of a partition's racks, and healing only if a rack has no other broker.

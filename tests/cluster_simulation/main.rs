@@ -8,6 +8,7 @@
 mod access;
 mod balance;
 mod checkpoint;
+mod churn;
 mod cluster;
 mod costs;
 mod cut_off;
@@ -65,7 +66,7 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 41] = [
+static SCENARIOS: [Entry; 42] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<predecessor::Predecessor>(),
@@ -94,6 +95,7 @@ static SCENARIOS: [Entry; 41] = [
     Entry::of::<groups::Groups>(),
     Entry::of::<shares::Shares>(),
     Entry::of::<schema_registry::Registry>(),
+    Entry::of::<churn::Churn>(),
     Entry::of::<full_store::FullStore>(),
     Entry::of::<full_disk::FullDisk>(),
     Entry::of::<liveness::Liveness>(),

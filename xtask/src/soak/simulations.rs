@@ -27,6 +27,7 @@ const ROUND: &[(&str, u64)] = &[
     ("groups", 20),
     ("shares", 20),
     ("registry", 20),
+    ("churn", 1),
     ("tiered", 10),
     ("restore", 10),
     ("mirror", 8),

@@ -40,6 +40,18 @@ impl SimDisk {
         SimDisk(Arc::new(Mutex::new(self.machine().clone())))
     }
 
+    /// Frees spare capacity and deleted files, which no process may still use. The disk then takes as much memory as a [fork](Self::fork).
+    pub fn shrink_to_fit(&self) {
+        let mut machine = self.machine();
+        for node in std::mem::take(&mut machine.unlinked) {
+            machine.forget_if_unnamed(node);
+            if machine.nodes.contains_key(&node) {
+                machine.unlinked.insert(node);
+            }
+        }
+        *machine = machine.clone();
+    }
+
     /// Whether the machine has halted, or is about to.
     pub fn is_halted(&self) -> bool {
         self.machine().halted.is_some()
