@@ -44,9 +44,22 @@ impl GroupCoordinator {
         }
         match request {
             Request::OffsetCommit(r) => self.admit_offsets(group_id, &r.topics),
+            // A repeated tombstone would delete the transaction's offset. Without it, an abort would bring the stale offset back.
+            Request::TxnOffsetCommit(r)
+                if r.topics
+                    .iter()
+                    .any(|topic| self.has_stale_offset(group_id, topic)) =>
+            {
+                Err(ErrorCode::CoordinatorNotAvailable)
+            }
             Request::TxnOffsetCommit(r) => self.admit_offsets(group_id, &r.topics),
             _ => Ok(()),
         }
+    }
+
+    fn has_stale_offset(&self, group_id: &str, topic: &OffsetCommitTopic) -> bool {
+        let mut indexes = topic.partitions.iter().map(|partition| partition.partition_index);
+        indexes.any(|index| self.stale_offsets.contains(group_id, &topic.name, index))
     }
 
     /// Each record repeats the names of its group and topic, so a small request can stand for gigabytes of records.

@@ -48,6 +48,10 @@ impl StaleOffsets {
         }
     }
 
+    pub(in crate::group) fn contains(&self, group: &str, topic: &str, partition: i32) -> bool {
+        self.keys.get(group, topic, partition).is_some()
+    }
+
     pub(in crate::group) fn next_deadline(&self) -> Option<MonotonicMs> {
         self.repeat_at
     }

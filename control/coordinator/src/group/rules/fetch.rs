@@ -99,6 +99,8 @@ impl GroupOffsets<'_> {
         committed: Option<&Committed>,
     ) -> OffsetFetchPartitionResponse {
         let (offsets, appends) = (&self.coordinator.offsets, &self.coordinator.out.appends);
+        let committed =
+            committed.filter(|_| !self.coordinator.stale_offsets.contains(self.group, topic, index));
         let mut answer = OffsetFetchPartitionResponse {
             partition_index: index,
             ..Default::default()

@@ -119,6 +119,22 @@ fn failed_tombstones_are_repeated_and_spare_later_commits() {
     assert_eq!(left, [("g", "orders", 0, Offset(7))]);
 }
 
+/// Breaks in production: a consumer of a topic that was created again skips records, also after an aborted transaction.
+#[test]
+fn an_offset_whose_tombstone_has_failed_is_neither_served_nor_kept() {
+    let mut host = TestHost::new();
+    host.commit_offset("", -1, 1_000);
+    host.commits_later();
+    host.delete_topic("orders");
+    host.fail_append(AppendFailure::NotEnoughReplicas);
+    assert_eq!(host.fetched(), -1);
+    host.commit_in_transaction(5, -1, 7);
+    host.commit();
+    host.advance(1_000);
+    host.commit();
+    assert_eq!(host.offset_count(), 0);
+}
+
 /// Breaks in production: members that die together are never removed, because their tombstones exceed every batch.
 #[test]
 fn sessions_that_expire_together_take_several_batches() {
