@@ -44,6 +44,8 @@ pub(super) struct Usage {
 struct Account {
     usage: Usage,
     loan_bytes: u64,
+    /// The part of the pool that the other shards should leave to this one.
+    needed_bytes: u64,
 }
 
 /// One shard's part of the budget.
@@ -128,12 +130,21 @@ impl Allowance {
                 .max(other.usage.held_bytes.saturating_sub(reserve))
         };
         let free = pool.saturating_sub(accounts.iter().map(occupied).sum());
-        let mut needs: Vec<u64> = accounts.iter().map(|other| other.usage.used_bytes).collect();
+        let mut needs: Vec<u64> = accounts.iter().map(|other| other.needed_bytes).collect();
         needs.sort_unstable();
         // After the limit has fallen, nothing is free. The first shard that notices must not bear the whole loss.
         let available = free.max(self.loan_bytes.get());
         let loan_bytes = usage.held_bytes.min(fair_part(pool, &needs)).min(available);
-        accounts[self.account] = Account { usage, loan_bytes };
+        // A cache that is about to drop records asks for its equal part. Otherwise it would gain only one reserve a second.
+        let needed_bytes = match usage.used_bytes > loan_bytes + reserve / 2 {
+            true => usage.used_bytes.max(pool / budget.shard_count),
+            false => usage.used_bytes,
+        };
+        accounts[self.account] = Account {
+            usage,
+            loan_bytes,
+            needed_bytes,
+        };
         drop(accounts);
         self.loan_bytes.set(loan_bytes);
         let (reserve, pool) = budget.split(&budget.attainable);
@@ -194,5 +205,20 @@ mod tests {
             fill(&shards, &mut held, 1);
             assert_eq!(held[0], LIMIT / 2 / shard_count as u64);
         }
+    }
+
+    /// Breaks in production: the backlog of a stopped consumer displaces the records of live readers on another shard for seconds.
+    #[test]
+    fn one_renewal_of_a_borrower_frees_an_equal_part() {
+        let limit = Arc::new(AtomicU64::new(LIMIT));
+        let budget = CacheBudget::new(limit.clone(), limit, 4);
+        let (shards, mut held) = ([(); 2].map(|()| Allowance::new(budget.clone())), [0; 2]);
+        fill(&shards, &mut held, 1);
+        fill(&shards[1..], &mut held[1..], 1);
+        shards[0].renew(Usage {
+            used_bytes: held[0],
+            held_bytes: held[0],
+        });
+        assert_eq!(held[0] - shards[0].bytes() + held[1], LIMIT / 4);
     }
 }
