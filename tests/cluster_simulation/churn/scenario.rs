@@ -43,8 +43,8 @@ const EXPIRY: Duration = Duration::from_secs(90);
 /// A broker keeps its rates for this time, and grows until then.
 const METRICS_HISTORY: Duration = Duration::from_secs(15 * 60);
 const APPLICATIONS_PER_WAVE: usize = 20;
-/// The simulator itself keeps about 300 bytes of each wave.
-const BYTES_PER_WAVE_AND_BROKER_MAX: usize = 800;
+/// A hundred bytes for each application. The simulator itself keeps 300 bytes of each wave, and pools vary by some KiB.
+const BYTES_PER_WAVE_AND_BROKER_MAX: usize = 2000;
 
 pub struct Churn;
 
