@@ -13,8 +13,9 @@ use crate::producer::{Acks, Producer};
 use crate::scenario::Scenario;
 use crate::steps;
 
-/// Far from the time after which a broker counts as impaired.
-const DELAY: Duration = Duration::from_millis(100);
+const DELAY: Duration = Duration::from_millis(20);
+/// The other directory was even slower before, but far from the time after which a broker counts as impaired.
+const EARLIER_DELAY: Duration = Duration::from_millis(100);
 const WRITES: usize = 41;
 
 /// Two partitions share the follower's connection, and both get records all the time. The one in the other directory keeps its latency.
@@ -44,19 +45,25 @@ impl Scenario for SlowDirectory {
         let usual_us = median_us(cluster, 1, 0)?;
 
         let disk = cluster.world.disk(cluster.brokers[1].host);
-        let has_neighbour = |dir: &&&str| disk.names(Path::new(dir)).contains(&format!("{TOPIC}-1"));
-        disk.set_directory_delay(
-            Path::new(LOG_DIRS.iter().find(has_neighbour).expect("a directory")),
-            DELAY,
-        );
+        let dir_of = |partition: usize| {
+            let has_it = |dir: &&&str| {
+                disk.names(Path::new(dir))
+                    .contains(&format!("{TOPIC}-{partition}"))
+            };
+            Path::new(*LOG_DIRS.iter().find(has_it).expect("a directory"))
+        };
+        disk.set_directory_delay(dir_of(0), EARLIER_DELAY);
+        median_us(cluster, 2, 0)?;
+        disk.set_directory_delay(dir_of(1), DELAY);
+        median_us(cluster, 3, 0)?; // the follower learns the new times
         at_most(
             "µs beside a slow directory",
-            median_us(cluster, 2, 0)?,
+            median_us(cluster, 4, 0)?,
             usual_us * 5 / 4,
         )?;
 
         cluster.world.kill(neighbour);
-        let (slow_us, delay_us) = (median_us(cluster, 3, 1)?, DELAY.as_micros() as u64);
+        let (slow_us, delay_us) = (median_us(cluster, 5, 1)?, DELAY.as_micros() as u64);
         assert!(slow_us >= delay_us, "producers wait for the slow follower");
         at_most("µs in the slow directory", slow_us, (delay_us + usual_us) * 5 / 4)
     }

@@ -47,7 +47,7 @@ impl CommitTimes {
     }
 
     /// Zero before the directory's first commit.
-    pub(super) fn mean(&self, dir: DirIndex) -> Duration {
+    fn mean(&self, dir: DirIndex) -> Duration {
         self.means
             .get(dir.index())
             .copied()

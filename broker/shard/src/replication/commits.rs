@@ -24,10 +24,12 @@ use crate::shard::Shard;
 pub(super) struct Commits {
     times: RefCell<CommitTimes>,
     /// The responses with late commits, oldest first. Each commit holds its response.
-    late: RefCell<Vec<Weak<LateResponse>>>,
+    late: RefCell<Vec<Weak<ResponsePart>>>,
 }
 
-struct LateResponse {
+/// The commits of one response in one log directory.
+#[derive(Clone, Copy)]
+struct ResponsePart {
     began: Instant,
     dir: DirIndex,
     /// The records of one partition may keep the whole response in memory.
@@ -79,21 +81,46 @@ pub(super) async fn await_all(
     fetcher: &Rc<Fetcher>,
     mut commits: Vec<Begun<impl Future<Output = Result<(), DiskFault>>>>,
 ) {
-    let (began, times) = (reactor::now(), &fetcher.commits.times);
     // A full directory needs no bound on its late commits, because it accepts no more records.
     let bytes_max = shard.node.config.replication.fetch_response_max_bytes as usize;
     let may_be_late = fetcher.commits.late_bytes() < bytes_max
         && fetcher.may_delay_producers()
         && fetcher.partition_count() > 1;
-    let (bytes, mut late) = (commits.iter().map(|(commit, _)| commit.size.bytes).sum(), None);
-    // A commit that is awaited after a slower one would not show its time.
-    commits.sort_by_key(|(commit, _)| times.borrow().mean(commit.partition.dir()));
+    let bytes = commits.iter().map(|(commit, _)| commit.size.bytes).sum();
+    // Side by side, because a commit that is awaited after a slower one would not show its time.
+    let mut directories = Vec::new();
+    while let Some(dir) = commits.first().map(|(commit, _)| commit.partition.dir()) {
+        let of_dir = commits.extract_if(.., |(commit, _)| commit.partition.dir() == dir);
+        let response = ResponsePart {
+            began: reactor::now(),
+            dir,
+            bytes,
+        };
+        directories.push(await_directory(
+            shard,
+            fetcher,
+            of_dir.collect(),
+            response,
+            may_be_late,
+        ));
+    }
+    reactor::join_all(directories).await;
+}
+
+async fn await_directory(
+    shard: &Rc<Shard>,
+    fetcher: &Rc<Fetcher>,
+    commits: Vec<Begun<impl Future<Output = Result<(), DiskFault>>>>,
+    response: ResponsePart,
+    may_be_late: bool,
+) {
+    let (ResponsePart { began, dir, .. }, times, mut late) = (response, &fetcher.commits.times, None);
     for (commit, end) in commits {
         let (partition, mut end) = (commit.partition.clone(), pin!(end));
         let mut result = poll_immediate(end.as_mut()).await;
         if result.is_none() {
             result = if may_be_late {
-                let deadline = began + times.borrow().late_after(partition.dir());
+                let deadline = began + times.borrow().late_after(dir);
                 reactor::timeout(deadline.saturating_since(reactor::now()), end)
                     .await
                     .ok()
@@ -101,17 +128,14 @@ pub(super) async fn await_all(
                 room::await_unless_full(shard, &partition, end).await
             };
             if result.is_some() {
-                times
-                    .borrow_mut()
-                    .note_commit(partition.dir(), began, reactor::now());
+                times.borrow_mut().note_commit(dir, began, reactor::now());
             }
         }
         let (size, watermarks) = (commit.size, commit.watermarks);
         match result {
             Some(result) => commit.end(shard, fetcher, result),
             None => {
-                let dir = partition.dir();
-                let response = late.get_or_insert_with(|| Rc::new(LateResponse { began, dir, bytes }));
+                let response = late.get_or_insert_with(|| Rc::new(response));
                 commit.continue_late(shard.clone(), fetcher.clone(), response.clone());
             }
         }
@@ -134,9 +158,9 @@ impl Commit {
     }
 
     /// The partition leaves the session meanwhile. Otherwise the leader would send the same records again.
-    fn continue_late(self, shard: Rc<Shard>, fetcher: Rc<Fetcher>, response: Rc<LateResponse>) {
+    fn continue_late(self, shard: Rc<Shard>, fetcher: Rc<Fetcher>, response: Rc<ResponsePart>) {
         fetcher.mark_changed(&self.partition.id);
-        let (dir, (commit, end)) = (self.partition.dir(), self.begin());
+        let (commit, end) = self.begin();
         reactor::spawn(async move {
             commit.end(&shard, &fetcher, end.await);
             // Only the last one, or a single stall of many partitions would decide the mean.
@@ -145,7 +169,7 @@ impl Commit {
                     .commits
                     .times
                     .borrow_mut()
-                    .note_commit(dir, response.began, reactor::now());
+                    .note_commit(response.dir, response.began, reactor::now());
             }
             fetcher.wake.notify_one();
         })
