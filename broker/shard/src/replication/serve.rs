@@ -18,6 +18,8 @@ use crate::shard::{Shard, ShardId};
 /// Earlier versions name partitions by topic name instead of topic id.
 const VERSION_MIN: i16 = 13;
 const NEW_SESSION: i32 = 0;
+/// Every shard keeps a follower's client id, also after its connection has ended. Those of brokers have about 40 bytes.
+const CLIENT_ID_BYTES_MAX: usize = 255;
 
 /// Header fields of the fetch.
 pub struct FollowerCall {
@@ -98,6 +100,9 @@ async fn fetch(
 async fn begin(shard: &Rc<Shard>, name: FetcherName, broker_epoch: i64) -> Result<Rc<Session>, ErrorCode> {
     if shard.image().broker(BrokerId(name.replica)).is_none() {
         return Err(ErrorCode::BrokerIdNotRegistered); // an unknown broker, or one that is about to register
+    }
+    if name.client.len() > CLIENT_ID_BYTES_MAX {
+        return Err(ErrorCode::InvalidRequest);
     }
     let sessions = &shard.replication.sessions;
     let own_shard = (shard.id().0, shard.router.shard_count());
