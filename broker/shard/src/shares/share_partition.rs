@@ -212,13 +212,18 @@ impl SharePartitions {
 
     /// Another broker leads the partition now. Members that wait here must ask there, also while all records are locked.
     pub fn leave(&self, partition: &TopicIdPartition) {
-        self.known.borrow_mut().retain(|key, share| {
-            let is_left = key.topic_id == partition.topic_id && key.partition == partition.partition.0;
-            if is_left {
-                share.watchers.borrow_mut().fire_all();
-            }
-            !is_left
-        });
+        let (mut known, first) = (self.known.borrow_mut(), share_key(&Arc::default(), partition));
+        let is_left = |key: &&ShareKey| (key.topic_id, key.partition) == (first.topic_id, first.partition);
+        while let Some(key) = known
+            .range(&first..)
+            .map(|(key, _)| key)
+            .next()
+            .filter(is_left)
+            .cloned()
+            && let Some(share) = known.remove(&key)
+        {
+            share.watchers.borrow_mut().fire_all();
+        }
     }
 
     /// Usage of each group on this shard: the outcomes of its records, and how many its members hold now.

@@ -173,7 +173,7 @@ impl Coordinator for ShareCoordinator {
 }
 
 impl ShareCoordinator {
-    /// The stored progress of all groups, ordered by topic, group and partition.
+    /// The stored progress of all groups, ordered by topic, partition and group.
     pub fn progress(&self) -> impl Iterator<Item = (&ShareKey, &Progress)> {
         let entries = self.entries.iter();
         entries.filter_map(|(key, entry)| Some((key, entry.committed.as_ref()?)))

@@ -19,10 +19,10 @@ wire::structures! {
     }
 }
 
-/// The topic comes first, so that the keys of a deleted topic are one range.
+/// The group comes last, so that the keys of a topic, or of a partition, are one range.
 impl Ord for ShareKey {
     fn cmp(&self, other: &Self) -> Ordering {
-        (self.topic_id, &self.group, self.partition).cmp(&(other.topic_id, &other.group, other.partition))
+        (self.topic_id, self.partition, &self.group).cmp(&(other.topic_id, other.partition, &other.group))
     }
 }
 
