@@ -107,6 +107,7 @@ impl GroupCoordinator {
     /// Every commit as (group, topic, partition, offset, metadata), for a backup.
     pub fn commits(&self) -> impl Iterator<Item = (&str, &str, i32, Offset, &str)> {
         let commits = self.offsets.committed().iter();
+        let commits = commits.filter(|(group, topic, p, _)| !self.stale_offsets.contains(group, topic, *p));
         commits.map(|(group, topic, p, c)| (group, topic, p, c.value.offset, c.value.metadata.as_str()))
     }
 

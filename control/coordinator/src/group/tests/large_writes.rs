@@ -127,7 +127,7 @@ fn an_offset_whose_tombstone_has_failed_is_neither_served_nor_kept() {
     host.commits_later();
     host.delete_topic("orders");
     host.fail_append(AppendFailure::NotEnoughReplicas);
-    assert_eq!(host.fetched(), -1);
+    assert_eq!((host.fetched(), host.coordinator.commits().count()), (-1, 0));
     host.commit_in_transaction(5, -1, 7);
     host.commit();
     host.advance(1_000);
