@@ -60,8 +60,11 @@ impl WithheldCpu {
         let throttled = throttled.map_or(Duration::ZERO, |(old, new)| new.saturating_sub(old));
         let total_ms = u64::try_from((stolen + throttled).as_millis()).unwrap_or(u64::MAX);
         self.total_ms.fetch_add(total_ms, Ordering::Relaxed);
-        // A quota counts for the processors that it allows, the host's time for all of them.
-        let allowed = std::thread::available_parallelism().map_or(1, |count| count.get() as u32);
+        // A quota counts for the processors that it allows, the host's time for all of them. The question reads several files.
+        let allowed = match throttled.is_zero() {
+            true => 1,
+            false => std::thread::available_parallelism().map_or(1, |count| count.get() as u32),
+        };
         let per_mille = per_mille(stolen, elapsed * new.processors) + per_mille(throttled, elapsed * allowed);
         let interval_us = self.write_interval_us.load(Ordering::Relaxed);
         self.write_interval_us
