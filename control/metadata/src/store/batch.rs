@@ -4,6 +4,7 @@ use engine::batch::{Batch, BatchBuilder, ControlRecordType};
 use types::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, Timestamp};
 
 use super::error::{AppendError, DecodeBatchError};
+use super::kraft;
 use super::plan::BATCH_BYTES_MAX;
 use crate::record::{DecodeError, Record};
 use wire::{Encoding, Reader, Writer};
@@ -154,6 +155,18 @@ impl Control {
             reader.end_struct().map(|()| voter)
         })?;
         Ok(Control::LeaderChange { leader, voters })
+    }
+}
+
+/// The leader or the voters that a control record names, for people. `None` for other kinds, and for a malformed record.
+pub fn describe_control(key: &[u8], value: &[u8]) -> Option<String> {
+    match Control::decode(Offset::NONE, key, value).ok()? {
+        Control::LeaderChange { leader, voters } => {
+            let voters = Vec::from_iter(voters.iter().map(BrokerId::to_string));
+            Some(format!("leader {leader}, voters {}", voters.join(",")))
+        }
+        Control::KraftVoters(value) => Some(format!("{:?}", kraft::decode_voters(&value).ok()?.to_string())),
+        Control::KraftVersion(_) | Control::SnapshotHeader { .. } | Control::SnapshotFooter => None,
     }
 }
 

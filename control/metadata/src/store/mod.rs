@@ -15,7 +15,7 @@ mod plan;
 mod quorum;
 pub mod shared;
 
-pub use batch::LogBatch;
+pub use batch::{LogBatch, describe_control};
 pub use cluster_secret::{ClusterSecret, SECRET_BYTES};
 pub use error::{AppendError, DecodeBatchError, LogFault, OpenError, ReadError, SnapshotError};
 pub use meta_log::{

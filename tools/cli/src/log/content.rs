@@ -37,7 +37,8 @@ pub enum Meaning {
     Plain,
     Metadata(Box<metadata_record::Record>),
     Group(Box<group_record::Record>),
-    Control(ControlRecordType, Option<EndTransactionMarker>),
+    /// With the facts that the record names.
+    Control(ControlRecordType, Option<String>),
 }
 
 impl Content {
@@ -51,14 +52,16 @@ impl Content {
 
     pub fn decode(self, attributes: Attributes, record: &Record<'_>) -> Result<Meaning, ContentError> {
         if attributes.is_control() {
-            let kind = ControlRecordType::parse(record.key.unwrap_or_default())?;
-            let marker = match kind {
+            let (key, value) = (record.key.unwrap_or_default(), record.value.unwrap_or_default());
+            let kind = ControlRecordType::parse(key)?;
+            let facts = match kind {
                 ControlRecordType::Abort | ControlRecordType::Commit => {
-                    Some(EndTransactionMarker::parse(record.value.unwrap_or_default())?)
+                    let marker = EndTransactionMarker::parse(value)?;
+                    Some(format!("coordinator epoch {}", marker.coordinator_epoch))
                 }
-                _ => None,
+                _ => metadata::store::describe_control(key, value),
             };
-            return Ok(Meaning::Control(kind, marker));
+            return Ok(Meaning::Control(kind, facts));
         }
         match self {
             Content::Plain => Ok(Meaning::Plain),
@@ -110,9 +113,7 @@ impl Meaning {
             }),
             Meaning::Group(record) => Some(format!("{record:?}")),
             Meaning::Control(kind, None) => Some(format!("{kind:?}")),
-            Meaning::Control(kind, Some(marker)) => {
-                Some(format!("{kind:?} coordinator epoch {}", marker.coordinator_epoch))
-            }
+            Meaning::Control(kind, Some(facts)) => Some(format!("{kind:?} {facts}")),
         }
     }
 }

@@ -32,6 +32,7 @@ pub use local_network::{Cut, LocalNetwork};
 pub use log::{QuorumConfig, QuorumMetaLog};
 pub use network::{ChangeOutcome, QuorumNetwork, QuorumPeers, QuorumServer};
 pub use survivor::{Survivor, SurvivorError};
+pub(super) use voters_record::decode as decode_voters;
 
 #[cfg(test)]
 mod tests;

@@ -66,7 +66,7 @@ pub(super) fn encode(voters: &VoterSet) -> Box<[u8]> {
     })
 }
 
-pub(super) fn decode(bytes: &[u8]) -> Result<VoterSet, WireError> {
+pub(in crate::store) fn decode(bytes: &[u8]) -> Result<VoterSet, WireError> {
     let record: VotersRecord = Reader::stored(bytes, Encoding::Flexible).value(0)?;
     let voters = record.voters.into_iter().map(|voter| {
         let (_, host, port) = voter.endpoints.into_iter().next().unwrap_or_default();
