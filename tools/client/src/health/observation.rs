@@ -100,7 +100,18 @@ async fn observe_now(cluster: &Cluster) -> Result<Observation, AskError> {
     let registered = cluster.registered_brokers().await?;
     // A broker that is about to fail, or has just restarted, shows in the partitions later than here. So they come last.
     cluster.metadata(Some(&[])).await?;
-    seen.live_brokers = cluster.brokers().into_keys().collect();
+    // For some seconds, the metadata still names a broker that was fenced.
+    let is_fenced = |id: &i32| {
+        registered
+            .brokers
+            .iter()
+            .any(|broker| broker.broker_id.0 == *id && broker.is_fenced)
+    };
+    seen.live_brokers = cluster
+        .brokers()
+        .into_keys()
+        .filter(|id| !is_fenced(id))
+        .collect();
     let fenced = registered.brokers.iter().map(|broker| broker.broker_id.0);
     seen.fenced_brokers = fenced.filter(|id| !seen.live_brokers.contains(id)).collect();
     seen.lacks_permission = !may_describe(&registered);
