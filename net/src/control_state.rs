@@ -1,4 +1,4 @@
-//! The real controller, and whether the metadata log accepts writes. Only ringlog's command line asks for these.
+//! The real controller, its store, and whether the metadata log accepts writes. Only ringlog's command line asks for these.
 //!
 //! Clients see the broker that they ask as the controller, because it forwards their requests. ringlog's command line
 //! asks for the real controller with a tagged field in DescribeCluster. Only the answer to such a request has the
@@ -12,10 +12,13 @@ use serde_json::{Value, json};
 /// Kafka numbers its tags from 0. This one leaves room for them.
 pub const TAG: i32 = 10_000;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ControlState {
     /// `None` if there is no controller.
     pub controller: Option<i32>,
+    /// The controller's epoch, and the scheme of `ringlog.store`. Brokers up to 0.5.0 tell neither.
+    pub controller_epoch: Option<i32>,
+    pub store: Option<String>,
     /// Why the metadata log accepts no writes, and for how long.
     pub refusal: Option<(String, Duration)>,
 }
@@ -26,7 +29,13 @@ impl ControlState {
             .refusal
             .as_ref()
             .map(|(reason, since)| json!({"reason": reason, "for_ms": since.as_millis()}));
-        Bytes::from(json!({"controller": self.controller, "refusal": refusal}).to_string())
+        let state = json!({
+            "controller": self.controller,
+            "controller_epoch": self.controller_epoch,
+            "store": self.store,
+            "refusal": refusal,
+        });
+        Bytes::from(state.to_string())
     }
 
     /// `None` if the bytes come from another program.
@@ -43,7 +52,14 @@ impl ControlState {
             Value::Null => None,
             id => Some(i32::try_from(id.as_i64()?).ok()?),
         };
-        Some(ControlState { controller, refusal })
+        Some(ControlState {
+            controller,
+            controller_epoch: value["controller_epoch"]
+                .as_i64()
+                .and_then(|epoch| epoch.try_into().ok()),
+            store: value["store"].as_str().map(str::to_owned),
+            refusal,
+        })
     }
 }
 
@@ -57,15 +73,19 @@ mod tests {
         for state in [
             ControlState {
                 controller: Some(3),
+                controller_epoch: Some(7),
+                store: Some("etcd".to_owned()),
                 refusal: None,
             },
             ControlState {
-                controller: None,
                 refusal: Some(("no \"majority\"".to_owned(), Duration::from_millis(12))),
+                ..ControlState::default()
             },
         ] {
             assert_eq!(ControlState::decode(&state.encode()), Some(state));
         }
+        let of_earlier_release = ControlState::decode(br#"{"controller":null,"refusal":null}"#);
+        assert_eq!(of_earlier_release, Some(ControlState::default()));
         for bytes in ["", "{}", "7", "{\"controller\":\"3\",\"refusal\":null}"] {
             assert_eq!(ControlState::decode(bytes.as_bytes()), None, "{bytes}");
         }

@@ -14,6 +14,7 @@ sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, whic
 
 import bad_input
 import drills
+import election
 import epochs
 import history
 import majority
@@ -70,6 +71,8 @@ def run(t):
                 cluster.start()
             if len(cluster.brokers()) == 3:
                 drills.run(t, cluster, only)
+                if TARGET != "kafka" and not only:
+                    election.run(t, cluster)
         finally:
             cluster.remove()
         if TARGET == "kafka" or only:

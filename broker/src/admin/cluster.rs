@@ -18,6 +18,12 @@ pub fn control(life: &Life, out: &mut Snapshot) {
         &[],
         flag(control.leading().is_some()),
     );
+    if let Some((id, epoch)) = control.controller_with_epoch() {
+        let help = "The node id of the active controller, as far as this broker knows.";
+        out.gauge("controller_id", help, &[], id.0.into());
+        let help = "The epoch of that controller. It rises with each election.";
+        out.gauge("controller_epoch", help, &[], epoch.0.into());
+    }
     out.gauge(
         "clock_skew_seconds",
         "Difference between this broker's clock and that of most brokers; 0 up to five seconds.",

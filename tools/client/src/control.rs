@@ -32,7 +32,11 @@ impl Cluster {
         }
         // Without a majority or a store, nobody can replace a controller that has died, so the brokers still name it.
         let controller = known.controller.filter(|_| known.refusal.is_none());
-        Ok(Some(ControlState { controller, ..known }))
+        Ok(Some(ControlState {
+            controller,
+            controller_epoch: controller.and(known.controller_epoch),
+            ..known
+        }))
     }
 
     /// A warning if the metadata cannot change now. Brokers then go on naming the leaders and the ISR of before the failure, so a dead
@@ -94,7 +98,13 @@ mod tests {
     /// Breaks in production: all replicas seem to be in sync while most brokers are dead.
     #[test]
     fn metadata_is_stale_without_a_controller_that_can_write() {
-        let of = |controller, refusal| staleness(ControlState { controller, refusal });
+        let of = |controller, refusal| {
+            staleness(ControlState {
+                controller,
+                refusal,
+                ..ControlState::default()
+            })
+        };
         assert_eq!(of(Some(1), None), None);
         assert!(of(None, None).unwrap().ends_with("no controller is active"));
         let refusal = ("no majority".to_owned(), Duration::ZERO);

@@ -4,8 +4,8 @@ use std::rc::Rc;
 
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use kafka_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse};
-use metadata::service::ControlMetrics;
 use net::control_state::{self, ControlState};
+use node::Node;
 use shard::{Endpoint, Shard};
 use types::ErrorCode;
 
@@ -65,7 +65,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     };
     let mut response = DescribeClusterResponse::default();
     if request.unknown_tagged_fields.contains_key(&control_state::TAG) {
-        let state = known_state(&shard.node.control).encode();
+        let state = known_state(&shard.node).encode();
         response = response.with_unknown_tagged_field(control_state::TAG, state);
     }
     call.reply(
@@ -103,10 +103,13 @@ pub fn controller(live: &[Endpoint], own: types::BrokerId) -> BrokerId {
 }
 
 /// The controller and the state of the metadata log, as far as this broker knows them.
-fn known_state(metrics: &ControlMetrics) -> ControlState {
-    let now = reactor::now();
+fn known_state(node: &Node) -> ControlState {
+    let (metrics, now) = (&node.control, reactor::now());
+    let controller = metrics.controller_with_epoch();
     ControlState {
-        controller: metrics.controller().map(|id| id.0),
+        controller: controller.map(|(id, _)| id.0),
+        controller_epoch: controller.map(|(_, epoch)| epoch.0),
+        store: Some(node.config.store.scheme().to_owned()),
         refusal: metrics
             .log_writes()
             .refusal()

@@ -7,7 +7,7 @@ use reactor::sync::lock;
 
 use super::elections::Elections;
 use super::log_writes::LogWrites;
-use crate::store::Plan;
+use crate::store::{Leadership, Plan};
 use types::{BrokerId, ControllerEpoch};
 
 /// Shared by all threads of the broker; written by the control thread.
@@ -20,7 +20,7 @@ pub struct ControlMetrics {
     bytes: AtomicU64,
     log_writes: LogWrites,
     elections: Elections,
-    /// -1: there is none.
+    /// The epoch in the high half, and the id in the low one, so that they change together. -1: there is no controller.
     controller: AtomicI64,
     /// Voters of the quorum that answer this broker; -1: it does not hear all voters.
     voters_answering: AtomicI64,
@@ -82,8 +82,13 @@ impl ControlMetrics {
 
     /// The active controller, on whichever broker.
     pub fn controller(&self) -> Option<BrokerId> {
-        let id = i32::try_from(self.controller.load(Ordering::Relaxed)).ok()?;
-        (id >= 0).then_some(BrokerId(id))
+        self.controller_with_epoch().map(|(id, _)| id)
+    }
+
+    pub fn controller_with_epoch(&self) -> Option<(BrokerId, ControllerEpoch)> {
+        let both = self.controller.load(Ordering::Relaxed);
+        let (id, epoch) = (both as i32, (both >> 32) as i32);
+        (id >= 0).then_some((BrokerId(id), ControllerEpoch(epoch)))
     }
 
     /// The number of quorum voters that answer, and of all voters. `None` without a quorum, and if another
@@ -103,9 +108,11 @@ impl ControlMetrics {
         *lock(&self.voter_ids) = ids;
     }
 
-    pub(super) fn set_controller(&self, controller: Option<BrokerId>) {
-        let id = controller.map_or(-1, |id| i64::from(id.0));
-        self.controller.store(id, Ordering::Relaxed);
+    pub(super) fn set_controller(&self, known: Option<&Leadership>) {
+        let both = |known: &Leadership| {
+            i64::from(known.epoch.0) << 32 | i64::from(known.controller.0.cast_unsigned())
+        };
+        self.controller.store(known.map_or(-1, both), Ordering::Relaxed);
     }
 
     pub(super) fn set_voters(&self, voters: Option<(usize, usize)>) {

@@ -59,7 +59,7 @@ impl SharedState {
         metrics: Arc<ControlMetrics>,
     ) -> SharedState {
         let controller = log.controller();
-        metrics.set_controller(controller.as_ref().map(|known| known.controller));
+        metrics.set_controller(controller.as_ref());
         SharedState {
             me,
             log,
@@ -98,8 +98,7 @@ impl SharedState {
         self.leading.set(epoch);
         self.metrics.set_voter_ids(self.log.voters());
         self.metrics.set_leading(epoch);
-        self.metrics
-            .set_controller(self.log.controller().map(|known| known.controller));
+        self.metrics.set_controller(self.log.controller().as_ref());
         self.changed.notify_waiters();
     }
 
@@ -125,8 +124,7 @@ impl SharedState {
                 );
                 self.last_controller.replace(Some(controller.clone()));
             }
-            self.metrics
-                .set_controller(controller.as_ref().map(|known| known.controller));
+            self.metrics.set_controller(controller.as_ref());
             *self.controller.borrow_mut() = controller;
             self.changed.notify_waiters();
         }

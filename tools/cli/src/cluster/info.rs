@@ -33,6 +33,8 @@ fn to_json(health: &Health) -> Value {
     json!({
         "cluster_id": health.cluster_id,
         "controller": health.controller.unwrap_or(NO_CONTROLLER),
+        "controller_epoch": health.controller_epoch,
+        "metadata_store": health.store,
         "brokers": health.broker_count,
         "topics": health.topic_count,
         "partitions": health.partition_count,
@@ -45,6 +47,10 @@ fn to_json(health: &Health) -> Value {
 
 fn to_text(health: &Health) -> String {
     let controller = health.controller.map_or("none".to_owned(), |id| id.to_string());
+    let epoch = health
+        .controller_epoch
+        .map_or("-".to_owned(), |epoch| epoch.to_string());
+    let store = health.store.as_deref().unwrap_or("-");
     let takes_writes = match &health.metadata_log {
         MetadataLog::Unknown => "-".to_owned(),
         MetadataLog::Writable => "yes".to_owned(),
@@ -53,6 +59,8 @@ fn to_text(health: &Health) -> String {
     format!(
         "cluster id                   {}\n\
          controller                   {controller}\n\
+         epoch                        {epoch}\n\
+         metadata store               {store}\n\
          brokers                      {}\n\
          topics                       {}\n\
          partitions                   {}\n\

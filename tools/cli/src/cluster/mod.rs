@@ -20,7 +20,7 @@ use super::CliError;
 
 #[derive(Debug, Subcommand)]
 pub enum ClusterAction {
-    /// Show the cluster id, the controller, and the numbers of brokers, topics and partitions.
+    /// Show the cluster id, the controller and its epoch, the kind of store, and the numbers of brokers, topics and partitions.
     #[command(alias = "describe")]
     Info(info::Info),
     /// Tell whether the cluster is healthy, why not, and what to do. Exits with 3 if it is degraded, and with 4 if unavailable.

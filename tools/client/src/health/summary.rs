@@ -14,6 +14,9 @@ use crate::{AskError, Cluster, Partition, Topic, refused, retry};
 pub struct Health {
     pub cluster_id: Option<String>,
     pub controller: Option<i32>,
+    /// See [`ControlState::controller_epoch`].
+    pub controller_epoch: Option<i32>,
+    pub store: Option<String>,
     pub metadata_log: MetadataLog,
     /// Without fenced brokers.
     pub broker_count: usize,
@@ -118,6 +121,8 @@ fn health(metadata: &MetadataResponse, control: Option<ControlState>) -> Health 
     Health {
         cluster_id: metadata.cluster_id.as_ref().map(|id| id.to_string()),
         controller: controller(control.as_ref(), metadata.controller_id.0),
+        controller_epoch: control.as_ref().and_then(|control| control.controller_epoch),
+        store: control.as_ref().and_then(|control| control.store.clone()),
         metadata_log: metadata_log(control),
         broker_count: metadata.brokers.len(),
         topic_count: metadata.topics.len(),
@@ -226,7 +231,13 @@ mod tests {
             let found = health(&after_a_failure(), control);
             (found.controller, found.metadata_log)
         };
-        let state = |controller, refusal| Some(ControlState { controller, refusal });
+        let state = |controller, refusal| {
+            Some(ControlState {
+                controller,
+                refusal,
+                ..ControlState::default()
+            })
+        };
         assert_eq!(of(None), (Some(1), MetadataLog::Unknown));
         assert_eq!(of(state(Some(3), None)), (Some(3), MetadataLog::Writable));
         let (reason, since) = ("no majority".to_owned(), Duration::from_secs(2));
