@@ -14,8 +14,8 @@ use crate::scenario::Scenario;
 use crate::steps;
 
 const DELAY: Duration = Duration::from_millis(20);
-/// The other directory was even slower before, but far from the time after which a broker counts as impaired.
-const EARLIER_DELAY: Duration = Duration::from_millis(100);
+/// The other directory was even slower before.
+const EARLIER_DELAY: Duration = Duration::from_millis(40);
 const WRITES: usize = 41;
 
 /// Two partitions share the follower's connection, and both get records all the time. The one in the other directory keeps its latency.

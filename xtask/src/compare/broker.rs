@@ -121,6 +121,10 @@ impl Home {
         Home { wrapper, ..self }
     }
 
+    pub fn with_shards(self, shards: usize) -> Home {
+        Home { shards, ..self }
+    }
+
     /// Properties of ringlog. Kafka ignores them.
     pub fn with_settings(mut self, settings: &[&str]) -> Home {
         self.settings

@@ -41,7 +41,7 @@ mod turn;
 mod turns;
 mod warm_up;
 
-pub use broker::{Home, LOAD_CORE};
+pub use broker::{Broker, Home, LOAD_CORE};
 pub use place::{Folder, LoopImage, remove_leftovers};
 pub use process::is_root;
 

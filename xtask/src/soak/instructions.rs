@@ -1,9 +1,10 @@
 //! Counts the instructions that the broker executes for a record, outside the kernel. Times on a shared machine vary too much to show
 //! that a feature has added some percent.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use crate::compare::Home;
+use crate::compare::{Broker, Home};
+use crate::ports::free_port;
 use crate::shell::{self, Done};
 
 struct Load {
@@ -11,65 +12,132 @@ struct Load {
     /// Arguments of `ringlog bench`. With one request in flight, the count does not depend on timing.
     arguments: &'static str,
     records: u64,
-    /// For each record: about a tenth above the count on x86-64. A commit that raises it says what users get for that.
-    budget: u64,
 }
 
-const LOADS: [Load; 3] = [
-    Load {
-        topic: "single",
-        arguments: "produce --in-flight 1 --batch-records 1 --record-bytes 100",
-        records: 2_000,
-        budget: 16_500,
-    },
-    Load {
-        topic: "batches",
-        arguments: "produce --in-flight 1 --batch-records 63 --partitions 6",
-        records: 20_000,
-        budget: 2_700,
-    },
-    Load {
-        topic: "consumed",
-        arguments: "latency --in-flight 1 --batch-records 1 --rate 50",
-        records: 300,
-        budget: 46_000,
-    },
+/// The loads of one shard, with their budgets for each record: about a tenth above the count on x86-64. A commit that raises one says what
+/// users get for that.
+const LOADS: [(Load, u64); 3] = [
+    (
+        Load {
+            topic: "single",
+            arguments: "produce --in-flight 1 --batch-records 1 --record-bytes 100",
+            records: 2_000,
+        },
+        16_500,
+    ),
+    (
+        Load {
+            topic: "batches",
+            arguments: "produce --in-flight 1 --batch-records 63 --partitions 6",
+            records: 20_000,
+        },
+        2_700,
+    ),
+    (
+        Load {
+            topic: "consumed",
+            arguments: "latency --in-flight 1 --batch-records 1 --rate 50",
+            records: 300,
+        },
+        40_000,
+    ),
 ];
 
+/// Three replicas and a consumer, as fast as valgrind allows. At 50 records a second, the idle fetches of followers would decide the count.
+const REPLICATED: Load = Load {
+    topic: "replicated",
+    arguments: "latency --in-flight 1 --batch-records 1 --rate 1000 --partitions 96 --replication-factor 3",
+    records: 2_000,
+};
+/// Its budget with 16 shards, in percent of the count with four.
+const PERCENT_WITH_16_SHARDS_MAX: u64 = 130;
+
 pub fn count(binary: &Path) -> Done {
-    let home = Home::of_ringlog(binary, &std::env::temp_dir(), "instructions")?;
-    let counts = home.path().join("counts");
-    let out_file = format!("--callgrind-out-file={}", counts.display());
+    shell::all_of([of_one_shard(binary), of_many_shards(binary)])
+}
+
+fn of_one_shard(binary: &Path) -> Done {
+    let home = counted_home(binary, "instructions")?;
+    let brokers = [home.start()?];
+    shell::all_of(LOADS.iter().zip(1..).map(|((load, budget), dump)| {
+        let each = load.count(binary, &brokers, dump)?;
+        judge(load.arguments, each, *budget)
+    }))
+}
+
+fn of_many_shards(binary: &Path) -> Done {
+    let few = of_cluster(binary, 4)?;
+    shell::step(&format!(
+        "three brokers with 4 shards: {few} instructions a record"
+    ));
+    let budget = few * PERCENT_WITH_16_SHARDS_MAX / 100;
+    judge("three brokers with 16 shards", of_cluster(binary, 16)?, budget)
+}
+
+fn of_cluster(binary: &Path, shards: usize) -> Done<u64> {
+    let voters = (1..=3).map(|id| Ok(format!("{id}@127.0.0.1:{}", free_port()?)));
+    let store = format!(
+        "ringlog.store=quorum://{}",
+        voters.collect::<Done<Vec<_>>>()?.join(",")
+    );
+    let homes = (1..=3).map(|id| {
+        let home = counted_home(binary, &format!("instructions-{id}"))?.with_shards(shards);
+        // Under valgrind, a broker may not answer for seconds.
+        let patience = [
+            "broker.session.timeout.ms=30000",
+            "controller.quorum.fetch.timeout.ms=15000",
+            "ringlog.handover.timeout.ms=30000",
+        ];
+        Ok(home
+            .with_settings(&[&store, &format!("node.id={id}")])
+            .with_settings(&patience))
+    });
+    let homes = homes.collect::<Done<Vec<_>>>()?;
+    let spawned = homes.iter().map(Home::spawn).collect::<Done<Vec<_>>>()?;
+    let brokers = spawned.into_iter().map(Broker::wait_until_ready);
+    REPLICATED.count(binary, &brokers.collect::<Done<Vec<_>>>()?, 1)
+}
+
+fn counted_home(binary: &Path, name: &str) -> Done<Home> {
+    let home = Home::of_ringlog(binary, &std::env::temp_dir(), name)?;
+    let out_file = format!("--callgrind-out-file={}", counts_file(&home).display());
     let valgrind = ["valgrind", "--quiet", "--tool=callgrind", &out_file];
-    let home = home
-        .with_wrapper(valgrind.map(str::to_owned).to_vec())
-        .with_settings(&["ringlog.io.backend=epoll"]); // valgrind cannot follow io_uring
-    let broker = home.start()?;
-    let control = |flag| {
-        shell::output(
-            shell::program("callgrind_control")
-                .arg(flag)
-                .arg(broker.pid().to_string()),
-        )
-    };
-    shell::all_of(LOADS.iter().zip(1..).map(|(load, dump)| {
+    let home = home.with_wrapper(valgrind.map(str::to_owned).to_vec());
+    Ok(home.with_settings(&["ringlog.io.backend=epoll"])) // valgrind cannot follow io_uring
+}
+
+fn counts_file(home: &Home) -> PathBuf {
+    home.path().join("counts")
+}
+
+fn judge(what: &str, each: u64, budget: u64) -> Done {
+    let line = format!("{what}: {each} instructions a record, of {budget}");
+    shell::step(&line);
+    (each <= budget).then_some(()).ok_or(line)
+}
+
+impl Load {
+    /// The instructions of all brokers for each record. callgrind numbers the dumps of a process, from 1.
+    fn count(&self, binary: &Path, brokers: &[Broker<'_>], dump: u32) -> Done<u64> {
+        let control = |flag| {
+            let pids = brokers.iter().map(|broker| broker.pid().to_string());
+            shell::output(shell::program("callgrind_control").arg(flag).args(pids))
+        };
         let mut bench = shell::program(binary);
-        bench.arg("bench").args(load.arguments.split(' '));
-        bench.args(["--bootstrap", &broker.bootstrap(), "--topic", load.topic]);
-        bench.args(["--records", &load.records.to_string()]);
+        bench.arg("bench").args(self.arguments.split(' '));
+        bench.args(["--bootstrap", &brokers[0].bootstrap(), "--topic", self.topic]);
+        bench.args(["--records", &self.records.to_string()]);
         shell::output(&mut bench)?; // creates the topic
         control("--zero")?;
         shell::output(&mut bench)?;
         control("--dump")?;
-        let total = total(&shell::read(&counts.with_extension(dump.to_string()))?);
-        let each = total.ok_or("callgrind has written no total")? / load.records;
-        let line = format!(
-            "{}: {each} instructions a record, of {}",
-            load.arguments, load.budget
-        );
-        shell::step(&line);
-        (each <= load.budget).then_some(()).ok_or(line)
-    }))
+        let mut sum = 0;
+        for broker in brokers {
+            let counts = shell::read(&counts_file(broker.home()).with_extension(dump.to_string()))?;
+            sum += total(&counts).ok_or("callgrind has written no total")?;
+        }
+        Ok(sum / self.records)
+    }
 }
 
 fn total(dump: &str) -> Option<u64> {
