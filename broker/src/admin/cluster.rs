@@ -19,10 +19,18 @@ pub fn control(life: &Life, out: &mut Snapshot) {
         flag(control.leading().is_some()),
     );
     if let Some((id, epoch)) = control.controller_with_epoch() {
-        let help = "The node id of the active controller, as far as this broker knows.";
-        out.gauge("controller_id", help, &[], id.0.into());
-        let help = "The epoch of that controller. It rises with each election.";
-        out.gauge("controller_epoch", help, &[], epoch.0.into());
+        out.gauge(
+            "controller_id",
+            "The node id of the active controller, as far as this broker knows.",
+            &[],
+            id.0.into(),
+        );
+        out.gauge(
+            "controller_epoch",
+            "The epoch of the active controller. It rises with each election.",
+            &[],
+            epoch.0.into(),
+        );
     }
     out.gauge(
         "clock_skew_seconds",
