@@ -9,6 +9,8 @@ from suite import Skip, command, wait_until
 from wire import Closed, Wire, batch, batches, record, uncompressed_values
 
 KAFKA_STORAGE_ERROR = 56
+# Before version 6, a fetch gets NOT_LEADER_OR_FOLLOWER instead (KIP-112).
+STORAGE_ERROR_OF_FETCH_V4 = 6
 UNKNOWN_TOPIC_OR_PARTITION = 3
 FILES = 256
 PARTITIONS = 300
@@ -30,7 +32,7 @@ def values(wire, topic, partition):
     found, offset = [], 0
     while True:
         error, end, records = wire.fetch(topic, partition, offset, max_wait_ms=0)
-        if error == KAFKA_STORAGE_ERROR:
+        if error == STORAGE_ERROR_OF_FETCH_V4:
             return None
         assert error == 0, f"{topic}-{partition}: error {error}"
         for base, last, one in batches(records):
