@@ -7,7 +7,7 @@ from suite import command, wait_until
 
 
 def ringlog(node, *arguments):
-    """`cluster health` has the exit code 1 while a broker is down."""
+    """`cluster health` exits with 3 or 4 while a broker is down."""
     return json.loads(command([RINGLOG, *arguments, "--bootstrap", node.bootstrap, "--json"], check=False)[1] or "null")
 
 

@@ -83,14 +83,14 @@ fn of_cluster(binary: &Path, shards: usize) -> Done<u64> {
     let homes = (1..=3).map(|id| {
         let home = counted_home(binary, &format!("instructions-{id}"))?.with_shards(shards);
         // Under valgrind, a broker may not answer for seconds.
-        let patience = [
+        let timeouts = [
             "broker.session.timeout.ms=30000",
             "controller.quorum.fetch.timeout.ms=15000",
             "ringlog.handover.timeout.ms=30000",
         ];
         Ok(home
             .with_settings(&[&store, &format!("node.id={id}")])
-            .with_settings(&patience))
+            .with_settings(&timeouts))
     });
     let homes = homes.collect::<Done<Vec<_>>>()?;
     let spawned = homes.iter().map(Home::spawn).collect::<Done<Vec<_>>>()?;
