@@ -350,6 +350,16 @@ types::planted_bugs! {
         WrongBrokerKept,
     }
 
+    /// The scenario `store-move` of clusters finds these.
+    OF_STORE_MOVE {
+        /// The controller continues to decide after it has ended the log.
+        EndedLogIsLed,
+        /// A late broker imports the ended log again, over the records of the next store.
+        ImportReplacesLog,
+        /// A broker that has not read the end of the log waits for the previous store.
+        MoveNotSought,
+    }
+
     /// The scenario `late-witness` of clusters is a schedule for these.
     OF_LATE_WITNESS {
         /// After a crash of all replicas, a log that no other one confirms leads within seconds.

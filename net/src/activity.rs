@@ -59,6 +59,8 @@ pub enum Question {
         #[serde(default)]
         is_forwarded: bool,
     },
+    /// Gets a `Result<types::StoreStatus, types::Refusal>`. Needs DESCRIBE on the cluster for a status, otherwise ALTER.
+    Store { action: types::StoreAction },
 }
 
 impl Question {

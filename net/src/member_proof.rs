@@ -20,6 +20,7 @@
 use std::cell::Cell;
 use std::io;
 use std::num::NonZeroU32;
+use std::sync::Mutex;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use reactor::SendChunk;
@@ -55,12 +56,20 @@ const SALT: &[u8] = b"ringlog.cluster.secret";
 #[derive(Clone, Copy)]
 pub struct Keys<'a> {
     pub current: &'a [u8; SECRET_BYTES],
+    /// A server also accepts this one, while the cluster moves to another metadata store.
+    pub other: Option<&'a [u8; SECRET_BYTES]>,
     /// For version 0. `None`: that version is refused.
     pub earlier: Option<&'a [u8; SECRET_BYTES]>,
 }
 
 /// The key that an operator's text stands for. Takes about a tenth of a second.
 pub fn secret_of(text: &str) -> [u8; SECRET_BYTES] {
+    /// The last text's digest and key. A simulation starts thousands of brokers in one process.
+    static LAST: Mutex<Option<[[u8; SECRET_BYTES]; 2]>> = Mutex::new(None);
+    let (mut last, digest) = (reactor::sync::lock(&LAST), earlier_secret_of(text));
+    if let Some([_, secret]) = last.filter(|[known, _]| *known == digest) {
+        return secret;
+    }
     let mut secret = [0; SECRET_BYTES];
     pbkdf2::derive(
         pbkdf2::PBKDF2_HMAC_SHA256,
@@ -69,6 +78,7 @@ pub fn secret_of(text: &str) -> [u8; SECRET_BYTES] {
         text.as_bytes(),
         &mut secret,
     );
+    *last = Some([digest, secret]);
     secret
 }
 
@@ -235,14 +245,18 @@ impl ProofServer {
                 })
             }
             Step::Proof { client, server } => {
-                match (is_proof(key, Side::Client, &client, &server, body), is_earlier) {
-                    (true, true) => Judged::Proven(reply(&[])),
-                    (true, false) => {
+                let mut accepted = [key].into_iter().chain(keys.other.filter(|_| !is_earlier));
+                match (
+                    accepted.find(|key| is_proof(key, Side::Client, &client, &server, body)),
+                    is_earlier,
+                ) {
+                    (Some(_), true) => Judged::Proven(reply(&[])),
+                    (Some(key), false) => {
                         Judged::Proven(reply(proof(key, Side::Server, &client, &server).as_ref()))
                     }
                     // An earlier client would take an empty answer for success.
-                    (false, true) => Judged::Refused(UNKNOWN),
-                    (false, false) => Judged::Unproven(reply(&[])),
+                    (None, true) => Judged::Refused(UNKNOWN),
+                    (None, false) => Judged::Unproven(reply(&[])),
                 }
             }
             Step::Failed => Judged::Refused(UNKNOWN),
@@ -268,10 +282,12 @@ mod tests {
     const EARLIER: [u8; SECRET_BYTES] = [9; SECRET_BYTES];
     const UPGRADING: Option<Keys<'static>> = Some(Keys {
         current: &SECRET,
+        other: None,
         earlier: Some(&EARLIER),
     });
     const UPGRADED: Option<Keys<'static>> = Some(Keys {
         current: &SECRET,
+        other: None,
         earlier: None,
     });
 

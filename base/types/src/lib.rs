@@ -16,6 +16,7 @@ pub mod printable;
 mod refusal;
 mod request_of;
 mod sasl;
+mod store_status;
 pub mod utc;
 mod uuid_text;
 
@@ -29,4 +30,5 @@ pub use principal::{NoPrincipal, Principal};
 pub use refusal::Refusal;
 pub use request_of::RequestOf;
 pub use sasl::{SaslCredentials, SaslMechanism, ScramHash};
+pub use store_status::{BrokerStore, StoreAction, StoreStatus};
 pub use uuid_text::UuidText;

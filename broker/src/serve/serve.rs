@@ -15,8 +15,8 @@ use metadata::acl::Authorizer;
 use metadata::controller::first_producer_ids;
 use metadata::image::ClusterImage;
 use metadata::service::{
-    self, CallError, ControlMetrics, ControllerPort, OpenNetwork, Registrar, ServiceConfig, ServiceFault,
-    Session,
+    self, CallError, ControlMetrics, ControllerPort, NextStore, OpenNetwork, Registrar, ServiceConfig,
+    ServiceFault, Session,
 };
 use metadata::store::{ClusterSecret, Member, StoreConfig};
 use net::listener::Listener;
@@ -212,7 +212,8 @@ async fn run_under<G>(
     config.listeners = address::name_this_machine(config.listeners).await;
     let config = Arc::new(config);
     let bucket = open_bucket(&config, bucket)?;
-    let locked = Locked::open_after_predecessor(&config, config.store.scheme(), PREDECESSOR_TIMEOUT).await?;
+    let store_url = store::in_use(&config);
+    let locked = Locked::open_after_predecessor(&config, store_url.scheme(), PREDECESSOR_TIMEOUT).await?;
     let first_dir = locked.first().to_owned();
     superseded::check(&first_dir)?;
     let meeting = Meeting::unique();
@@ -223,16 +224,21 @@ async fn run_under<G>(
     reactor::spawn(connector.names().clone().refresh()).detach();
     let control_connector =
         Connector::to_control_threads(&config, secret.clone())?.sharing(&transition, &reachability);
-    let store = match store {
-        Some(store) => store,
-        None => store::configured(
+    let store_at = |url: &StoreUrl| match &store {
+        Some(simulated) if simulated.kind() == url.scheme() => Ok(simulated.clone()),
+        _ => store::configured(
             &config,
-            locked.first(),
+            url,
+            &first_dir,
             locked.has_records(),
             meeting,
             &control_connector,
-        )?,
+        ),
     };
+    let planned = config.planned_move.as_ref();
+    let next_store =
+        planned.map(|planned| store_at(&planned.to).map(|store| NextStore::new(&planned.address, store)));
+    let (store, next_store) = (store_at(store_url)?, next_store.transpose()?);
     let mut listeners = OpenListeners::open(&config, &certificates, connector.tls()).await?;
     let admin_address = admin_port.await.map_err(|_| ServeError::AdminPort)??;
     let Cores {
@@ -251,13 +257,14 @@ async fn run_under<G>(
         hosts: config.control_hosts(),
         certificates: certificates.clone(),
     };
-    let network = control_network(&config, &store, protection, meeting);
+    let network = control_network(&config, protection, meeting);
     let is_cluster = network.is_some();
     let mut first_records = first_user::records(&config);
     first_records.push(first_producer_ids(reactor::random_u64()));
     let control = ServiceConfig {
         broker: config.clone(),
         store,
+        next_store,
         member: member(&config, &locked, &secret),
         shard_count: cores.len(),
         // One per shard, and one for the main thread.
@@ -487,22 +494,16 @@ async fn first_of<const N: usize>(endings: [Ending<'_>; N]) -> Result<(), ServeE
 }
 
 /// The network between the control threads of a cluster. `None` for a single broker.
-fn control_network(
-    config: &BrokerConfig,
-    store: &StoreConfig,
-    protection: Protection,
-    meeting: Meeting,
-) -> Option<OpenNetwork> {
+fn control_network(config: &BrokerConfig, protection: Protection, meeting: Meeting) -> Option<OpenNetwork> {
     let (listener, host) = (config.control_endpoint(), config.advertised_control_host());
-    match store {
-        StoreConfig::Embedded { .. } => None,
-        StoreConfig::Quorum(_) => Some(control_channel::network(
+    match config.store {
+        StoreUrl::Embedded => None,
+        StoreUrl::Quorum(_) => Some(control_channel::network(
             listener,
             host,
             protection,
             QuorumApis { meeting },
         )),
-        #[allow(unreachable_patterns, reason = "a build may have no other store")]
         _ => Some(control_channel::network(
             listener,
             host,

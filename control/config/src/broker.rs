@@ -40,7 +40,9 @@ pub struct BrokerConfig {
     /// Address of the control thread in a cluster; `None`: see [`BrokerConfig::control_endpoint`].
     pub control_listener: Option<super::Endpoint>,
     pub control_tls: Option<ControlTls>,
+    /// With a planned move: the one of both stores that demands more of the broker.
     pub store: StoreUrl,
+    pub planned_move: Option<super::PlannedMove>,
     /// The cluster's id, for a directory that has none yet.
     pub first_cluster_id: Option<String>,
     /// Prefix of all keys in etcd or ZooKeeper.
@@ -497,6 +499,7 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
         // checked by the rules for the start
         control_tls: ControlTls::read(&reader).unwrap_or_default(),
         store: StoreUrl::of(&reader),
+        planned_move: super::PlannedMove::of(&reader),
         first_cluster_id: reader.text("ringlog.cluster.id"),
         store_prefix: reader.text("ringlog.store.prefix").unwrap_or_default(),
         store_lease_ms: reader.amount("ringlog.store.lease.ms"),

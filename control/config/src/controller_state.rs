@@ -1,4 +1,4 @@
-//! The configs in which the controller keeps the state of mirrors and of the balancer. They configure nothing.
+//! The configs in which the controller keeps the state of mirrors and of the balancer, and the last move of the metadata. They configure nothing.
 
 use super::alter::Resource;
 use super::balance::BALANCE_STATE_PREFIX;
@@ -7,9 +7,14 @@ use super::layers::Overrides;
 use super::mirror::{MIRROR, MIRROR_STATE_PREFIX};
 use super::mirror_rules::is_mirror_state;
 
+/// Names the stores of the last move.
+pub const STORE_MOVED: &str = "ringlog.store.moved";
+
 /// Whether only the controller writes the config. It is valid only in this cluster, so no backup or copy takes it along.
 pub fn is_controller_state(config_name: &str) -> bool {
-    is_mirror_state(config_name) || config_name.starts_with(BALANCE_STATE_PREFIX)
+    is_mirror_state(config_name)
+        || config_name.starts_with(BALANCE_STATE_PREFIX)
+        || config_name == STORE_MOVED
 }
 
 /// Without its mark a mirror would take writes, and a link makes the brokers connect to its address. A decommission that a user
@@ -39,6 +44,9 @@ fn writers(resource: Resource, name: &str) -> Option<&'static str> {
         Resource::Topic => (name == MIRROR).then_some(OF_MIRRORS),
         Resource::Broker | Resource::BrokerDefault if name.starts_with(BALANCE_STATE_PREFIX) => {
             Some("the balancer and ringlog cluster decommission")
+        }
+        Resource::Broker | Resource::BrokerDefault if name == STORE_MOVED => {
+            Some("moves of the metadata store")
         }
         Resource::Broker | Resource::BrokerDefault => {
             name.starts_with(MIRROR_STATE_PREFIX).then_some(OF_MIRRORS)

@@ -56,6 +56,7 @@ mod mirror;
 mod mirror_config;
 mod mirror_rules;
 mod mirror_selection;
+mod next_store;
 mod oauthbearer;
 mod properties;
 mod property;
@@ -101,7 +102,7 @@ pub use client::{
 pub use client_listeners::{ClientListeners, changes_listeners};
 pub use console::{ConsoleMode, ConsoleSettings};
 pub use control_tls::{ControlTls, TlsDemand};
-pub use controller_state::is_controller_state;
+pub use controller_state::{STORE_MOVED, is_controller_state};
 pub use cordon::{CORDONED_LOG_DIRS, adds_to_cordon};
 pub use delegation_tokens::DelegationTokenSettings;
 pub use describe::{ConfigRow, ConfigSource, ConfigSynonym, Detail};
@@ -123,6 +124,7 @@ pub use mirror::{
 pub use mirror_config::{MIRROR_CONFIG_DIR, MirrorConfig};
 pub use mirror_rules::{is_local_to_mirror, is_mirror_state};
 pub use mirror_selection::MirrorSelection;
+pub use next_store::PlannedMove;
 pub use oauthbearer::{SignedTokenSettings, TokenSettings, UnsignedTokenSettings};
 pub use properties::PropertiesError;
 pub use property::{Applies, Importance, Owner, Property, Section, Unit, Update};

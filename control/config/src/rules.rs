@@ -31,6 +31,7 @@ pub(super) fn at_start(broker: &Reader<'_>) -> Vec<ConfigError> {
     errors.extend(directories(broker).err());
     errors.extend(cluster_id(broker).err());
     errors.extend(secret(broker).err());
+    errors.extend(crate::next_store::check(broker).err());
     errors.extend(requests(broker).err());
     errors.extend(heartbeats(broker).err());
     errors.extend(while_running(broker).err());
@@ -232,7 +233,8 @@ fn secret(broker: &Reader<'_>) -> Result<(), ConfigError> {
         });
     };
     require(
-        !matches!(StoreUrl::of(broker), StoreUrl::Etcd(_) | StoreUrl::ZooKeeper(_)),
+        !matches!(StoreUrl::of(broker), StoreUrl::Etcd(_) | StoreUrl::ZooKeeper(_))
+            || broker.text_if_set(crate::next_store::NEXT).is_some(),
         || {
             "ringlog.cluster.secret is for a quorum only: with etcd and ZooKeeper, the brokers keep a secret in the store.".to_owned()
         },

@@ -2,6 +2,7 @@
 
 use thiserror::Error;
 
+use crate::next_store::PlannedMove;
 use crate::read::Reader;
 use crate::{EMPTY_ELEMENT, Endpoint, ListenerError};
 
@@ -48,8 +49,13 @@ impl StoreUrl {
         }
     }
 
-    /// The store of a broker. Invalid ones were already rejected.
+    /// The store whose rules a broker follows. During a move, it may use the other one.
     pub(super) fn of(broker: &Reader<'_>) -> StoreUrl {
+        PlannedMove::of(broker).map_or_else(|| StoreUrl::named(broker), PlannedMove::stricter)
+    }
+
+    /// The value of `ringlog.store`. Invalid ones were already rejected.
+    pub(super) fn named(broker: &Reader<'_>) -> StoreUrl {
         let configured = broker.text("ringlog.store");
         configured
             .and_then(|text| StoreUrl::parse(&text).ok())

@@ -73,9 +73,9 @@ impl BrokerConfig {
             // The start fails, and names the store of the directory.
             DirectoryUse::Quorum => None,
             DirectoryUse::OtherStore if !is_alone => Some(
-                "the directory keeps its store, so this broker stays a cluster of its own. To form one cluster, start all \
-                 brokers on empty directories with controller.quorum.voters, and copy the topics into it. To stay alone, remove \
-                 the property",
+                "the directory keeps its store, so this broker stays a cluster of its own. To form one cluster, move one broker's \
+                 metadata to a quorum (ringlog.store.next), and start the others on empty directories. To stay alone, remove the \
+                 property",
             ),
             _ if property == BOOTSTRAP && !is_alone => return Err(refused(NO_IDS.to_owned())),
             DirectoryUse::New | DirectoryUse::Formatted if property == BOOTSTRAP => {

@@ -95,6 +95,7 @@ fn prove_without_secret(correlation_id: i32, body: &[u8]) {
     let secret = earlier_secret_of("not in any input");
     let keys = Keys {
         current: &secret,
+        other: Some(&secret),
         earlier: Some(&secret),
     };
     let servers = [ProofServer::default(), ProofServer::default()];

@@ -51,7 +51,7 @@ pub fn respond(
     let code = check(shard, request, version);
     response.error_code = code.code();
     if code.is_ok() {
-        let served_here = TABLE.iter().filter(|api| api.is_served_with(&shard.node.config));
+        let served_here = TABLE.iter().filter(|api| api.is_served_by(&shard.node));
         response.api_keys = served_here.map(|api| served(api)).collect();
         if version >= SOFTWARE_SINCE {
             connection.note_software(&request.client_software_name, &request.client_software_version);

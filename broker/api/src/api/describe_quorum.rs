@@ -5,7 +5,6 @@
 
 use std::rc::Rc;
 
-use config::StoreUrl;
 use kafka_protocol::messages::describe_quorum_response::{Listener, Node};
 use kafka_protocol::messages::{BrokerId, DescribeQuorumRequest, DescribeQuorumResponse};
 use metadata::quorum::{Description, ReplicaKey, ReplicaState, VoterSet};
@@ -31,8 +30,8 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     if let Err(code) = call.context.authorize_for_cluster() {
         return call.reply(&describe_at_version(describe_refused(code), call.version()));
     }
-    let answer = match shard.node.config.store {
-        StoreUrl::Embedded => alone(&shard, call.listener(), &request),
+    let answer = match shard.node.control.store() {
+        "embedded" => alone(&shard, call.listener(), &request),
         _ => {
             let answer = quorum::ask(&shard, QUORUM_TIMEOUT, &request).await;
             answer.unwrap_or_else(|| describe_refused(ErrorCode::LeaderNotAvailable))

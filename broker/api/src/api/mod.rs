@@ -7,9 +7,8 @@ use std::future::Future;
 use std::pin::Pin;
 use std::rc::Rc;
 
-use config::BrokerConfig;
-use config::StoreUrl;
 use net::connection::{Conduct, Order, Wait};
+use node::Node;
 use node::access::Needs;
 use shard::Shard;
 use types::{AclOperation, ResourceType};
@@ -216,15 +215,15 @@ impl Api {
         !self.operations.is_empty() && self.operations.iter().all(is_of_brokers)
     }
 
-    /// Whether a broker with this configuration serves the API.
-    pub fn is_served_with(&self, config: &BrokerConfig) -> bool {
-        if self.is_telemetry && config.telemetry_max_bytes.is_none() {
+    /// Whether this broker serves the API, with its configuration and its present store.
+    pub fn is_served_by(&self, node: &Node) -> bool {
+        if self.is_telemetry && node.config.telemetry_max_bytes.is_none() {
             return false;
         }
         match self.log_kept_by {
             Keeper::Any => true,
-            Keeper::Brokers => matches!(config.store, StoreUrl::Quorum(_) | StoreUrl::Embedded),
-            Keeper::Quorum => matches!(config.store, StoreUrl::Quorum(_)),
+            Keeper::Brokers => matches!(node.control.store(), "quorum" | "embedded"),
+            Keeper::Quorum => node.control.store() == "quorum",
         }
     }
 

@@ -158,8 +158,7 @@ impl Dispatch {
                        deleted), and the client has not re-authenticated";
             return Err(Reply::Close(CloseReason::Authentication(why.to_owned())));
         }
-        let Some(api) = find(key).filter(|api| api.serves(version) && api.is_served_with(&shard.node.config))
-        else {
+        let Some(api) = find(key).filter(|api| api.serves(version) && api.is_served_by(&shard.node)) else {
             shard
                 .metrics
                 .unknown_requests

@@ -1,4 +1,4 @@
-//! ringlog's own request for mirrors and the balancer. It has a row like Kafka's APIs, but is not in the table.
+//! ringlog's own request for mirrors, the balancer and the metadata store. It has a row like Kafka's APIs, but is not in the table.
 
 use std::rc::Rc;
 
@@ -9,7 +9,7 @@ use shard::Shard;
 use types::{ErrorCode, Refusal};
 
 use crate::api::Api;
-use crate::handling::{balance, mirror};
+use crate::handling::{balance, mirror, store};
 use crate::request::{Call, Outcome};
 
 pub(super) static API: Api = Api::new(
@@ -31,9 +31,10 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             request,
             is_forwarded,
         }) => balance::answer(&shard, context, request, is_forwarded).await,
+        Some(Question::Store { action }) => activity::encode(&store::answer(&shard, context, action).await),
         _ => activity::encode(&Err::<(), _>(Refusal::new(
             ErrorCode::InvalidRequest,
-            "The request is malformed, too large, or neither about mirrors nor about the balancer.",
+            "The request is malformed, too large, or of a newer version.",
         ))),
     };
     // This charges the client's quota. The response has no field for the delay.

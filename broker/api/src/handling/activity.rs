@@ -113,6 +113,7 @@ pub async fn answer(
             request,
             is_forwarded,
         }) => Ok(super::balance::answer(shard, context, request, is_forwarded).await),
+        Some(Question::Store { .. }) => Err(ErrorCode::InvalidRequest),
         Some(Question::Group { group }) => {
             match context.require(AclOperation::Describe, ResourceType::Group, &group) {
                 Err(code) => Err(code),
@@ -145,7 +146,7 @@ async fn report(shard: &Rc<Shard>) -> Result<Report, ShardGone> {
         uptime_ms: node.history.age(now).as_millis() as u64,
         connection_count: connection_counts.into_iter().sum(),
         store: Store {
-            kind: node.config.store.scheme().to_owned(),
+            kind: node.control.store().to_owned(),
             offset: position.offset.0,
             controller_epoch: position.epoch.0,
             last_write_age_ms: last_write.map(|at| now.saturating_since(at).as_millis() as u64),

@@ -30,5 +30,6 @@ pub mod sasl_token;
 mod service_access;
 pub mod share_acknowledgements;
 pub mod share_version;
+pub mod store;
 pub mod tiers;
 pub mod token_requests;

@@ -42,6 +42,9 @@ pub enum Change {
     DecommissionCancelled {
         subject: String,
     },
+    StoreMoved {
+        to: String,
+    },
     UserCreated {
         user: String,
         /// The change of each mechanism.
@@ -173,6 +176,10 @@ impl Change {
                 let details = format!("cancel the decommission of {subject}");
                 (AclOperation::Alter, "CLUSTER", types::CLUSTER_NAME, details)
             }
+            Change::StoreMoved { to } => {
+                let details = format!("move the metadata to {to}");
+                (AclOperation::Alter, "CLUSTER", types::CLUSTER_NAME, details)
+            }
             Change::UserCreated { user, changes } => {
                 (AclOperation::Create, USER, user.as_str(), changes.clone())
             }
@@ -275,6 +282,9 @@ impl Change {
             }
             Change::DecommissionCancelled { subject } => {
                 tracing::info!(target: AUDIT, subject, %client, client_id, principal, "decommission cancelled");
+            }
+            Change::StoreMoved { to } => {
+                tracing::info!(target: AUDIT, to, %client, client_id, principal, "metadata store moved");
             }
             Change::RecordsDeleted { topic, starts } => {
                 tracing::info!(target: AUDIT, topic, starts, %client, client_id, principal, "records deleted");

@@ -153,8 +153,17 @@ impl Connector {
         let Some(current) = secret.bytes() else {
             return Ok(transport);
         };
-        let earlier = secret.unstretched();
-        match member_proof::prove(&transport, Keys { current, earlier }).await {
+        let (other, earlier) = (None, secret.unstretched());
+        match member_proof::prove(
+            &transport,
+            Keys {
+                current,
+                other,
+                earlier,
+            },
+        )
+        .await
+        {
             Ok(()) => Ok(transport),
             // A broker of an earlier version has closed the connection.
             Err(error) if is_closed(&error) && !secret.is_required() => self.open(address, endpoint).await,

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::{BrokerConfig, StoreUrl};
+use config::{BrokerConfig, PlannedMove, StoreUrl};
 use metadata::quorum::{ReplicaKey, Timers, Voter, VoterSet};
 use metadata::store::kraft::QuorumConfig;
 #[cfg(feature = "etcd")]
@@ -14,7 +14,7 @@ use metadata::store::kv::etcd::{EtcdConfig, EtcdTls};
 use metadata::store::kv::zookeeper::ZooKeeperConfig;
 #[cfg(any(feature = "etcd", feature = "zookeeper"))]
 use metadata::store::shared::SharedConfig;
-use metadata::store::{ClusterSecret, StoreConfig};
+use metadata::store::{ClusterSecret, StoreConfig, switch};
 use net::member_proof::{earlier_secret_of, secret_of};
 use types::BrokerId;
 
@@ -48,10 +48,24 @@ pub fn cluster_secret(config: &BrokerConfig) -> ClusterSecret {
     }
 }
 
+/// The store that the first of `log.dirs` uses. During a move, the directory records which of both that is.
+pub fn in_use(config: &BrokerConfig) -> &StoreUrl {
+    let Some(PlannedMove { from, to, .. }) = &config.planned_move else {
+        return &config.store;
+    };
+    let recorded = config.log_dirs.first().and_then(|dir| switch::recorded(dir));
+    if recorded.as_deref() == Some(to.scheme()) {
+        to
+    } else {
+        from
+    }
+}
+
 /// `dir` is the first of `log.dirs`. `has_records`: partitions exist in one of them. At `meeting` the control
 /// listener finds the quorum's replica, and `connector` reaches those of other voters.
 pub fn configured(
     config: &BrokerConfig,
+    url: &StoreUrl,
     dir: &Path,
     has_records: bool,
     meeting: Meeting,
@@ -63,7 +77,7 @@ pub fn configured(
         lease: Duration::from_millis(config.store_lease_ms),
         dir: Some(dir.to_owned()),
     };
-    match &config.store {
+    match url {
         StoreUrl::Embedded => Ok(StoreConfig::Embedded { dir: dir.to_owned() }),
         #[cfg(feature = "etcd")]
         StoreUrl::Etcd(endpoints) => {

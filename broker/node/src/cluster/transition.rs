@@ -133,6 +133,7 @@ impl Transition {
         let is_refused = secret.is_configured() && self.is_complete(Protection::Proof);
         Some(Keys {
             current: secret.bytes()?,
+            other: secret.other(),
             earlier: secret.unstretched().filter(|_| !is_refused),
         })
     }

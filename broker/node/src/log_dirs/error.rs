@@ -27,8 +27,8 @@ pub enum DirectoryError {
         expected: String,
     },
     #[error(
-        "the data in {} belongs to a cluster whose store is {found}, but ringlog.store is {configured}: the store of a \
-         cluster cannot change",
+        "the data in {} belongs to a cluster whose store is {found}, but ringlog.store is {configured}. To move the \
+         cluster, or to follow its move, start with {found} in ringlog.store and {configured} in ringlog.store.next",
         dir.display()
     )]
     OtherStore {

@@ -7,21 +7,27 @@ use std::path::Path;
 
 use config::DirectoryUse;
 use metadata::store::embedded::LOG_DIR;
+use metadata::store::switch;
 
 use super::error::DirectoryError;
 use super::first_start;
 
-pub(super) const FILE: &str = "ringlog-store";
+pub(super) const FILE: &str = switch::STORE_FILE;
 const META_PROPERTIES: &str = "meta.properties";
 /// Has no file: the metadata log is enough.
 pub(super) const EMBEDDED: &str = "embedded";
-pub(super) const QUORUM: &str = "quorum";
+pub(super) const QUORUM: &str = switch::QUORUM;
 /// A file of Kafka and ringlog. A metadata log beside it belongs to a voter.
 pub(super) const QUORUM_STATE: &str = "quorum-state";
 
 /// Rejects a directory whose cluster uses another store than `configured`. An interrupted first start has no
 /// cluster yet.
 pub(super) fn check(dir: &Path, configured: &str) -> Result<(), DirectoryError> {
+    if switch::is_unfinished(dir) {
+        let _lock = engine::LogDirectory::lock(dir)?;
+        let path = dir.to_owned();
+        switch::finish(dir).map_err(|source| DirectoryError::Store { path, source })?;
+    }
     if let Some(begun) = first_start::read(dir)? {
         if begun.store == configured {
             return Ok(());
@@ -73,6 +79,9 @@ pub fn directory_use(dir: &Path) -> DirectoryUse {
         QUORUM => DirectoryUse::Quorum,
         _ => DirectoryUse::OtherStore,
     };
+    if switch::is_unfinished(dir) {
+        return of_store(&switch::recorded(dir).unwrap_or_default());
+    }
     match first_start::read(dir) {
         Ok(Some(begun))
             if begun.store != QUORUM && matches!(first_start::has_value(dir, &begun.store), Ok(false)) =>
@@ -125,7 +134,7 @@ pub(super) fn other_store(dir: &Path, found: String, configured: &str) -> Direct
     }
 }
 
-/// Records the store of the cluster.
+/// Records the store of the cluster, unless a move has done so.
 pub(super) fn write(dir: &Path, store: &str) -> Result<(), DirectoryError> {
     let path = dir.join(FILE);
     if store == EMBEDDED || reactor::disk::exists(&path) {

@@ -69,11 +69,15 @@ pub(super) const SECTION: Section = Section {
             .high()
             .flag("--store")
             .doc(
-                "Store of the cluster's metadata. It stays the same for the life of a cluster. embedded: a \
+                "Store of the cluster's metadata. ringlog.store.next changes it. embedded: a \
                  log in the first of log.dirs, for a cluster of one broker. etcd://HOST:PORT,HOST:PORT or \
                  zookeeper://HOST:PORT,HOST:PORT: in that store. quorum://ID@HOST:PORT,ID@HOST:PORT: in the \
                  brokers' own Raft quorum, whose voters these are.",
             ),
+        string("ringlog.store.next").store_url().doc(
+            "Prepares the broker for another kind of store, in the form of ringlog.store. `ringlog cluster move-store` then moves \
+             the metadata there. Afterwards the broker uses that store with this configuration, too.",
+        ),
         string("ringlog.store.prefix").default("/ringlog").doc(
             "Prefix of every key in etcd or ZooKeeper. Clusters that share a store need different \
                  prefixes.",

@@ -201,6 +201,7 @@ impl Controller {
             Request::ExpireDelegationToken(request) => self.expire_delegation_token(context, &request, image),
             Request::Mirror(command) => self.change_mirrors(context, command, image),
             Request::Balance(command) => self.balance(context, command, image),
+            Request::Store(command) => super::store_move::decide(context, command, image),
         }?;
         let counted = decision
             .records

@@ -52,7 +52,7 @@ const WITH_LEADER_TRANSFERS: i16 = 9;
 /// Feature levels that this version supports: feature, minimum, maximum. Besides `metadata.version`, these
 /// are levels that an adopted Kafka 4 cluster may have. Support for a level does not mean that the feature's
 /// APIs are served.
-pub const FEATURE_RANGES: [(&str, i16, i16); 11] = [
+pub const FEATURE_RANGES: [(&str, i16, i16); 12] = [
     (
         METADATA_VERSION_FEATURE,
         METADATA_VERSION_MIN,
@@ -67,6 +67,7 @@ pub const FEATURE_RANGES: [(&str, i16, i16); 11] = [
     (RINGLOG_FEATURE, 0, WITH_LEADER_TRANSFERS),
     (MIRROR_VERSION_FEATURE, 0, MIRROR_VERSION),
     (BALANCE_VERSION_FEATURE, 0, BALANCE_VERSION),
+    (super::store_move::STORE_ENDED_FEATURE, 0, 1),
     // A broker registers it only if it has a bucket.
     (REMOTE_VERSION_FEATURE, 0, REMOTE_VERSION),
 ];

@@ -42,6 +42,7 @@ mod request;
 mod response;
 mod schemas_topic;
 mod scram_credentials;
+mod store_move;
 mod tick;
 mod tiering;
 mod topic_name;
@@ -88,6 +89,8 @@ pub use response::{
     ElectedPartition, NamedResult, PartitionState, ProducerIdBlock, ReassignedPartition, RegisteredBroker,
     Response,
 };
+pub use store_move::{FirstVoter, StoreCommand, StoreMove, has_log_ended, last_move};
+pub(crate) use store_move::{brokers_without_moves, continuation, ends_log};
 pub(crate) use tiering::bucket_needed;
 pub use tiering::{REMOTE_VERSION_FEATURE, least_new_producer_id, serves_tiering};
 pub use topic_name::validate as validate_topic_name;

@@ -47,6 +47,7 @@ pub enum Request {
     ReportLogs(ReportLogs),
     Mirror(MirrorCommand),
     Balance(BalanceCommand),
+    Store(super::StoreCommand),
 }
 
 #[derive(Clone, Debug, PartialEq, Default, Serialize, Deserialize)]

@@ -49,6 +49,8 @@ pub enum Response {
     Mirror(Vec<NamedResult<()>>),
     /// By step or move; empty for the other commands.
     Balance(Vec<Result<(), ApiError>>),
+    /// The result of a survey; `None` for the end of the log.
+    Store(Option<types::StoreStatus>),
 }
 
 impl Response {

@@ -152,7 +152,7 @@ impl BrokerWatch {
     /// would keep leaders at work that a new controller has deposed. In a quorum the voters confirm it. With
     /// a shared store, most brokers follow the active controller, so their heartbeats confirm it.
     fn majority_silence(&self, image: &ClusterImage) -> Duration {
-        self.state.log.majority_silence().unwrap_or_else(|| {
+        self.state.log().majority_silence().unwrap_or_else(|| {
             let (now, own) = (reactor::now(), self.state.me.id);
             let heard = self.heartbeat_times.borrow().majority_heard(now, own, image);
             now.saturating_since(heard.max(self.confirmed.get()))
@@ -171,8 +171,8 @@ impl BrokerWatch {
             if self.majority_silence(&self.state.image()) < pause {
                 continue;
             }
-            let asked = reactor::now();
-            let is_unchanged = self.state.log.is_unchanged(epoch, self.state.offset().next());
+            let (log, asked) = (self.state.log(), reactor::now());
+            let is_unchanged = log.is_unchanged(epoch, self.state.offset().next());
             if reactor::timeout(self.session, is_unchanged).await == Ok(true) {
                 self.confirmed.set(asked);
             }
@@ -198,7 +198,7 @@ impl BrokerWatch {
                 );
                 // A voter stores its resignation. That may block this thread, which then hears no verdict.
                 session.health().set_impairment(Some(Impairment::DiskStalled));
-                self.state.log.resign(epoch).await;
+                self.state.log().resign(epoch).await;
             }
         }
     }
@@ -206,7 +206,7 @@ impl BrokerWatch {
     fn should_resign(&self, own: &BrokerImage) -> bool {
         self.liveness
             .borrow()
-            .should_resign(reactor::now(), own, &self.state.log.voters())
+            .should_resign(reactor::now(), own, &self.state.log().voters())
     }
 
     pub(super) fn session_timeout(&self) -> Duration {
@@ -267,7 +267,7 @@ impl BrokerWatch {
         let mut random = reactor::random_u64;
         judge(&mut Context {
             next_offset,
-            voters: &self.state.log.voters(),
+            voters: &self.state.log().voters(),
             random: &mut random,
             now: reactor::now(),
             wall_clock: Timestamp(reactor::wall_ms()),

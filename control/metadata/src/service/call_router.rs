@@ -19,7 +19,7 @@ use super::probe::{self, Found};
 use super::queue::Queue;
 use super::shared_state::{SharedState, Suspicion};
 use super::wire::{Question, Reply};
-use crate::controller::{ApiError, Request, Response};
+use crate::controller::{ApiError, Request, Response, StoreCommand};
 use crate::store::Leadership;
 
 /// Calls under way to another broker. A guess; more calls wait in the mailboxes.
@@ -98,6 +98,19 @@ impl CallRouter {
     }
 
     pub(super) fn submit(self: &Rc<Self>, call: Call) {
+        if let Request::Store(StoreCommand::Survey(action)) = call.request {
+            let router = self.clone();
+            reactor::spawn(async move {
+                let status = super::store_survey::run(&router, &router.state, action).await;
+                let decided = |status| Decided {
+                    response: Response::Store(Some(status)),
+                    offset: router.state.offset(),
+                };
+                let _asker_may_be_gone = call.answer.send(status.map(decided));
+            })
+            .detach();
+            return;
+        }
         if self.state.leading().is_some() || self.peers.is_none() {
             self.decide(call);
             return;
@@ -268,7 +281,11 @@ impl CallRouter {
                 Some(Err(CallError::Refused(error)))
             }
             Ok(
-                other @ (Reply::Pong | Reply::Suspects(_) | Reply::Process { .. } | Reply::Misunderstood(_)),
+                other @ (Reply::Pong
+                | Reply::Suspects(_)
+                | Reply::Store(_)
+                | Reply::Process { .. }
+                | Reply::Misunderstood(_)),
             ) => {
                 tracing::error!(reply = ?other, "the controller's answer");
                 Some(Err(CallError::NoController))
@@ -373,6 +390,7 @@ fn can_be_repeated(request: &Request) -> bool {
             | Request::ReportDamage(_)
             | Request::ReportLogs(_)
             | Request::Mirror(_)
+            | Request::Store(_)
             | Request::AllocateProducerIds(_)
             | Request::AutoCreateTopics(_)
     )

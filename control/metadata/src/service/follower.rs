@@ -11,8 +11,8 @@ use crate::store::{LogBatch, ReadError};
 impl Runner {
     /// Reads, applies and publishes the new records of the log.
     pub(super) async fn catch_up(&mut self) -> Result<(), ServiceFault> {
-        while self.seen.next < self.state.log.end_offset() {
-            match self.state.log.read(self.seen.next, READ_BYTES).await {
+        while self.seen.next < self.state.log().end_offset() && !self.seen.has_ended() {
+            match self.state.log().read(self.seen.next, READ_BYTES).await {
                 Ok(batches) if batches.is_empty() => break,
                 Ok(batches) => self.apply(batches).await?,
                 Err(ReadError::BehindLog { .. }) => self.begin_with_snapshot().await?,
@@ -20,10 +20,33 @@ impl Runner {
                 Err(error) => return Err(cannot_follow(error)),
             }
         }
-        if self.state.log.is_local() {
-            self.snapshots.make_if_due(&self.state.log, &self.seen.image);
+        if self.state.log().is_local() {
+            self.snapshots.make_if_due(&self.state.log(), &self.seen.image);
         }
         Ok(())
+    }
+
+    /// Changes to the next store if the cluster has moved. Returns whether it has.
+    pub(super) async fn relocate(&mut self, has_ended_log: bool) -> Result<bool, ServiceFault> {
+        let state = self.state.clone();
+        let relocation = &state.relocation;
+        if !self.seen.has_ended() && !relocation.is_left_behind() {
+            return Ok(false);
+        }
+        // A snapshot of a shared store writes no file, and may wait for that store for ever.
+        if state.log().is_local() {
+            self.snapshots.wait().await;
+        }
+        self.snapshots.forget();
+        if self.seen.has_ended() {
+            let delta = relocation
+                .continue_log(&state, &mut self.seen, has_ended_log)
+                .await?;
+            self.publish_image(delta).await;
+        } else if let Some((_, next)) = relocation.next() {
+            relocation.join(next.config.kind(), Some(&state)).await?;
+        }
+        Ok(true)
     }
 
     async fn apply(&mut self, batches: Vec<LogBatch>) -> Result<(), ServiceFault> {
@@ -38,7 +61,7 @@ impl Runner {
 
     /// Starts from a snapshot. The records before it were deleted while this broker was away or slow.
     async fn begin_with_snapshot(&mut self) -> Result<(), ServiceFault> {
-        let snapshot = self.state.log.snapshot().await.map_err(cannot_follow)?;
+        let snapshot = self.state.log().snapshot().await.map_err(cannot_follow)?;
         let Some(snapshot) = snapshot.filter(|snapshot| snapshot.id.end_offset > self.seen.next) else {
             return Err(ServiceFault::Follow(format!(
                 "records from {} on are gone, and no snapshot has them",

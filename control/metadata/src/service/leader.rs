@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use engine::planted::{self, Bug};
 use futures_util::future::{Either, select};
 use reactor::oneshot;
 use types::{ControllerEpoch, ErrorCode, Offset};
@@ -11,7 +12,7 @@ use super::log_writes::Obstacle;
 use super::port::{Call, CallError, Decided, Outcome, ServiceFault};
 use super::probe;
 use super::runner::{Ended, Predecessor, Runner};
-use crate::controller::{ApiError, LeadershipChange, Response};
+use crate::controller::{ApiError, LeadershipChange, Response, has_log_ended};
 use crate::image::{ClusterImage, Delta, MetadataPosition};
 use crate::record::{AbortTransactionRecord, Record};
 use crate::store::{AppendError, Appended, Plan};
@@ -56,7 +57,7 @@ impl Runner {
     ) -> Result<(), ServiceFault> {
         self.catch_up().await?;
         // A member that was suspended after its election can find the records of its successor.
-        if self.seen.image.position().epoch > epoch {
+        if self.seen.image.position().epoch > epoch || self.seen.has_ended() {
             return Ok(());
         }
         let mut abort = Vec::new();
@@ -70,7 +71,7 @@ impl Runner {
         let mut first = abort.clone();
         let mut bootstrap = self.watch.controller().bootstrap(&self.seen.image);
         if !bootstrap.is_empty()
-            && let Some(formatted) = self.state.log.bootstrap_records().map_err(cannot_follow)?
+            && let Some(formatted) = self.state.log().bootstrap_records().map_err(cannot_follow)?
         {
             bootstrap = formatted;
         }
@@ -88,7 +89,7 @@ impl Runner {
                 // one campaigns again.
                 Err(error @ (AppendError::NoSpace { .. } | AppendError::Denied(_))) if !self.is_alone => {
                     tracing::warn!(%error, epoch = epoch.0, "the store rejected the controller's first records; resigning");
-                    self.state.log.resign(epoch).await;
+                    self.state.log().resign(epoch).await;
                     return Ok(());
                 }
                 Err(error) => return Err(error.into()),
@@ -141,7 +142,7 @@ impl Runner {
         batch: &[Record],
         answers: &mut Vec<Answer>,
     ) -> Result<Appended, AppendError> {
-        let (log, log_writes) = (&self.state.log, self.state.metrics().log_writes());
+        let (log, log_writes) = (self.state.log(), self.state.metrics().log_writes());
         let append = Box::pin(log.append(epoch, batch));
         let appended = match select(append, Box::pin(reactor::sleep(STORE_TIMEOUT))).await {
             Either::Left((appended, _)) => appended,
@@ -166,6 +167,10 @@ impl Runner {
         self.seen.next = position.offset.next();
         let changes = LeadershipChange::between(&self.seen.image, &image, &delta);
         self.seen.image = image.at(position);
+        // At once, because heartbeats are answered beside this task, and the next store may have a controller in a moment.
+        if self.seen.has_ended() && !planted::is(Bug::EndedLogIsLed) {
+            self.state.set_leading(None);
+        }
         self.publish_image(delta).await;
         self.watch.leaderships_changed(&changes, position.offset);
     }
@@ -175,10 +180,15 @@ impl Runner {
             let (state, watch, queue) = (self.state.clone(), self.watch.clone(), self.queue.clone());
             let changed = state.changed().notified();
             let due_changed = watch.changed().notified();
+            if state.leading().is_none() {
+                return Ok(Ended::Moved);
+            }
             if state.is_stopping() {
                 queue.close();
             }
-            if state.controller().is_some_and(|known| known.epoch > epoch) {
+            if state.controller().is_some_and(|known| known.epoch > epoch)
+                || state.relocation.is_left_behind()
+            {
                 return Ok(Ended::Deposed);
             }
             // A deadline that has passed stays due. Without a pause, a store that rejects writes would be
@@ -259,7 +269,7 @@ impl Runner {
             match self.commit(epoch, &plan, (image, delta), &mut answers).await {
                 Ok(()) => {
                     self.refused_until = None;
-                    let (log, image) = (self.state.log.clone(), self.seen.image.clone());
+                    let (log, image) = (self.state.log(), self.seen.image.clone());
                     self.snapshots.make_if_due(&log, &image);
                 }
                 Err(CommitError::Refused(error)) => {
@@ -295,7 +305,13 @@ impl Runner {
             delta: Delta::default(),
             answers: Vec::with_capacity(calls.len()),
         };
-        for Call { request, answer } in calls {
+        for call in calls {
+            // The next store's controller decides the calls behind the end of the log.
+            if has_log_ended(&group.image) && !planted::is(Bug::EndedLogIsLed) {
+                self.queue.push(call);
+                continue;
+            }
+            let Call { request, answer } = call;
             let next_offset = self.seen.next.saturating_add(group.plan.record_count() as i64);
             let decision = self.watch.decide(request, &group.image, next_offset);
             let result = decision.and_then(|decision| {
@@ -327,7 +343,7 @@ impl Runner {
             matches!(record, Record::Partition(new) if before.image.partition(new.topic_id, new.partition_id).is_none())
         });
         let bytes = (before.plan.record_count() + records.len()) * CREATION_RECORD_BYTES;
-        if creates && !self.state.log.has_space_to_grow(bytes as u64) {
+        if creates && !self.state.log().has_space_to_grow(bytes as u64) {
             return Err(rejected_write(&AppendError::NoSpace { bytes }));
         }
         Ok(())

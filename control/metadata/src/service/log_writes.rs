@@ -21,12 +21,14 @@ pub struct LogWrites {
     /// On the clock of [`reactor::now`], in nanoseconds; 0: never.
     appended_at: AtomicU64,
     /// Indexed by [`Obstacle`]. Each ends independently: a new controller makes no space in the store.
-    obstacles: Mutex<[Option<Refusal>; 4]>,
+    obstacles: Mutex<[Option<Refusal>; 5]>,
 }
 
 /// Reasons why a request cannot reach the log. The first one is reported.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub(super) enum Obstacle {
+    /// The log has ended, and the next store does not have it yet.
+    Move,
     /// The store, or the other voters of the quorum, do not answer. The reason names them. See
     /// [`super::store_watch`].
     Store,
@@ -66,7 +68,7 @@ impl LogWrites {
         });
     }
 
-    fn lock(&self) -> MutexGuard<'_, [Option<Refusal>; 4]> {
+    fn lock(&self) -> MutexGuard<'_, [Option<Refusal>; 5]> {
         self.obstacles.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

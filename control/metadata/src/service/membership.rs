@@ -381,7 +381,7 @@ impl Membership {
                 // The active controller has received the heartbeat, as a shared store has just confirmed.
                 // Only the records that it needs cannot be written.
                 if error.code == ErrorCode::KafkaStorageError
-                    && !self.state.log.is_local()
+                    && !self.state.log().is_local()
                     && !self.session.is_fenced()
                 {
                     self.extend_session(sent, Duration::ZERO);
@@ -405,7 +405,7 @@ impl Membership {
             broker_id: self.state.me.id,
             broker_epoch: self.session.broker_epoch()?,
             metadata_offset: self.state.offset(),
-            received_offset: Some(self.state.log.end_offset().0 - 1),
+            received_offset: Some(self.state.log().end_offset().0 - 1),
             want_fence: self.is_useless(),
             want_shutdown: self.leaving.get(),
             clock_ms: Some(reactor::wall_ms()),

@@ -26,6 +26,7 @@ pub struct ControlMetrics {
     voters_answering: AtomicI64,
     voters: AtomicI64,
     voter_ids: Mutex<Vec<BrokerId>>,
+    store: Mutex<&'static str>,
 }
 
 impl Default for ControlMetrics {
@@ -41,6 +42,7 @@ impl Default for ControlMetrics {
             voters_answering: AtomicI64::new(-1),
             voters: AtomicI64::new(-1),
             voter_ids: Mutex::default(),
+            store: Mutex::default(),
         }
     }
 }
@@ -102,6 +104,15 @@ impl ControlMetrics {
     /// The brokers that keep the metadata log; none with etcd and ZooKeeper. A change takes up to 250 ms to appear here.
     pub fn voter_ids(&self) -> Vec<BrokerId> {
         lock(&self.voter_ids).clone()
+    }
+
+    /// The kind of store that this broker uses.
+    pub fn store(&self) -> &'static str {
+        *lock(&self.store)
+    }
+
+    pub(super) fn set_store(&self, kind: &'static str) {
+        *lock(&self.store) = kind;
     }
 
     pub(super) fn set_voter_ids(&self, ids: Vec<BrokerId>) {

@@ -13,7 +13,7 @@
 //!
 //! Read in this order: `Runner` (following, campaigns), `leader`, `call_router`, `membership`
 //! (this broker's registration and heartbeats), `broker_watch` (liveness of all brokers, at the controller),
-//! `store_watch` (whether the store answers).
+//! `store_watch` (whether the store answers), `relocation` (the move to another store).
 //!
 //! Bounds: each shard's mailbox, the queue, the group taken from it, and the calls forwarded to another
 //! broker. A full mailbox rejects a call at once ([`CallError::Busy`]).
@@ -36,6 +36,7 @@ mod pre_vote;
 mod predecessor;
 mod probe;
 mod queue;
+mod relocation;
 mod remote;
 mod replay;
 mod runner;
@@ -43,6 +44,7 @@ mod session;
 mod shared_state;
 mod snapshots;
 mod start;
+mod store_survey;
 mod store_watch;
 mod wire;
 
@@ -55,6 +57,7 @@ pub use membership::{INCARNATIONS_FEATURE, Registration};
 pub use metrics::ControlMetrics;
 pub use peers::{ControlNetwork, OpenNetwork, Peer, PeerError, Peers};
 pub use port::{CallError, ControllerHandle, ControllerPort, ServiceFault};
+pub use relocation::NextStore;
 pub use remote::{RemoteCalls, RemoteConnection};
 pub use runner::Publish;
 pub use session::Session;

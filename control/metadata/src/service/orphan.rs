@@ -18,7 +18,7 @@ use std::time::Duration;
 use super::membership::Membership;
 use super::peers::PeerError;
 use super::wire::{Question, Reply};
-use crate::controller::Request;
+use crate::controller::{Request, has_log_ended};
 use crate::store::Leadership;
 
 impl Membership {
@@ -47,7 +47,7 @@ impl Membership {
     }
 
     async fn is_orphan(&self) -> bool {
-        if self.state.log.is_local() {
+        if self.state.log().is_local() {
             return false; // there is no shared store to ask
         }
         let Some(last) = self.state.last_controller() else {
@@ -57,8 +57,12 @@ impl Membership {
         if last.controller == self.state.me.id || !self.has_stopped_leading(&last).await {
             return false;
         }
-        let next = self.state.offset().next();
-        let is_unchanged = self.state.log.is_unchanged(last.epoch, next);
+        // A log that has ended stays unchanged, while a controller works in the next store.
+        if has_log_ended(&self.state.image()) {
+            return false;
+        }
+        let (log, next) = (self.state.log(), self.state.offset().next());
+        let is_unchanged = log.is_unchanged(last.epoch, next);
         reactor::timeout(self.silent_max(), is_unchanged)
             .await
             .unwrap_or(false)

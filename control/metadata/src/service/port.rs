@@ -50,6 +50,14 @@ pub enum ServiceFault {
     /// The records of other controllers cannot be applied.
     #[error("the metadata log cannot be followed: {0}")]
     Follow(String),
+    #[error(
+        "the cluster's metadata has moved from {from} to {to}. Start this broker with its present ringlog.store, and with the \
+         address of the cluster's store in ringlog.store.next"
+    )]
+    Moved { from: &'static str, to: String },
+    /// The broker's directory is new.
+    #[error("the cluster's metadata has moved to {0}. Start a new broker with that store in ringlog.store")]
+    MovedBefore(String),
     /// Holds the address of the later process.
     #[error("another process, at {0}, has taken over this broker's node id")]
     Superseded(String),

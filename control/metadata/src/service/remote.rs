@@ -90,6 +90,9 @@ impl RemoteConnection {
                 broker_id: self.calls.state.me.id,
                 incarnation_id: self.calls.state.me.incarnation_id,
             },
+            Ok(Question::Store { with_check }) => Reply::Store(Box::new(
+                super::store_survey::answer(&self.calls.state, with_check).await,
+            )),
             Ok(Question::Decide(request)) => {
                 if let Request::BrokerHeartbeat(heartbeat) = &*request {
                     self.broker.set(Some(heartbeat.broker_id));

@@ -4,6 +4,7 @@ use thiserror::Error;
 use types::Offset;
 
 use super::start::StartError;
+use crate::controller::has_log_ended;
 use crate::image::{
     ApplyError, ClusterImage, Delta, MetadataPosition, TransactionAssembler, TransactionError,
 };
@@ -52,8 +53,16 @@ impl Replayed {
         Ok(())
     }
 
+    /// Whether another store continues the log. Only leader changes may follow in this one.
+    pub(super) fn has_ended(&self) -> bool {
+        has_log_ended(&self.image)
+    }
+
     /// Applies the next batch. It may begin before `next`, since a snapshot may end in the middle of a batch.
     pub(super) fn take(&mut self, batch: LogBatch) -> Result<Delta, ReplayError> {
+        if self.has_ended() {
+            return Ok(Delta::default());
+        }
         let skipped = usize::try_from(self.next.0 - batch.base_offset.0).unwrap_or(0);
         let records: Vec<Record> = batch.records.into_iter().skip(skipped).collect();
         let (image, delta) = self.image.apply(&self.assembler.push(records)?)?;
@@ -77,7 +86,7 @@ pub(super) async fn replay(log: &MetaLog, cluster_id: &str) -> Result<Replayed, 
         replayed.begin_with(&snapshot)?;
         replayed.next = replayed.next.max(log.start_offset());
     }
-    while replayed.next < log.end_offset() {
+    while replayed.next < log.end_offset() && !replayed.has_ended() {
         let batches = log.read(replayed.next, READ_BYTES).await?;
         if batches.is_empty() {
             return Err(StartError::Ended {

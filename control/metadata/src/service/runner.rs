@@ -63,6 +63,8 @@ pub(super) struct Runner {
 pub(super) enum Ended {
     Stopped,
     Deposed,
+    /// It has ended the log in this store.
+    Moved,
 }
 
 /// The previous controller, and why it was suspected.
@@ -140,8 +142,15 @@ impl Runner {
             let began = reactor::now();
             match self.lead(epoch).await? {
                 Ended::Stopped => {
-                    self.state.log.resign(epoch).await;
+                    self.state.log().resign(epoch).await;
                     break;
+                }
+                Ended::Moved => {
+                    for call in self.queue.take_all() {
+                        self.router.submit(call);
+                    }
+                    self.relocate(true).await?;
+                    backoff = CampaignBackoff::default();
                 }
                 Ended::Deposed => {
                     tracing::info!(epoch = epoch.0, "another member is the controller");
@@ -153,7 +162,7 @@ impl Runner {
                 }
             }
         }
-        self.snapshots.finish(&self.state.log, &self.seen.image).await;
+        self.snapshots.finish(&self.state.log(), &self.seen.image).await;
         Ok(())
     }
 
@@ -173,6 +182,10 @@ impl Runner {
             if state.is_stopping() {
                 return Ok(None);
             }
+            if self.relocate(false).await? {
+                (campaign, dead, *backoff) = (None, None, CampaignBackoff::default());
+                continue;
+            }
             if campaign.is_none()
                 && backoff.left().is_zero()
                 && let Some(predecessor) = self.reason_to_lead()
@@ -183,7 +196,8 @@ impl Runner {
                     .and_then(|known| Some((state.controller()?.controller, known)));
                 campaign = Some(self.campaign(predecessor));
             }
-            let grown = state.log.wait_past(self.seen.next);
+            let log = state.log();
+            let grown = log.wait_past(self.seen.next);
             let left = backoff.left();
             let wait = async {
                 match left {
@@ -205,7 +219,7 @@ impl Runner {
                         Ok(epoch) => return Ok(Some((epoch, dead))),
                         Err(LeadError::Append(error)) => return Err(error.into()),
                         Err(error) => {
-                            if matches!(error, LeadError::Unavailable(_)) && !state.log.is_local() {
+                            if matches!(error, LeadError::Unavailable(_)) && !state.log().is_local() {
                                 backoff.refused();
                             }
                             // a store that takes no writes gives the same reason at each try
@@ -237,7 +251,7 @@ impl Runner {
 
     fn campaign(&self, predecessor: Option<ControllerEpoch>) -> Campaign {
         let (state, session) = (self.state.clone(), self.watch.session_timeout());
-        let peers = self.peers.clone().filter(|_| !state.log.is_local());
+        let peers = self.peers.clone().filter(|_| !state.log().is_local());
         let mut hold_off = HOLD_OFF_MAX.mul_f64((reactor::random_u64() % 1000) as f64 / 1000.0);
         if peers.is_some() && self.session.health().disks().stalled.is_some() {
             hold_off += STALLED_HOLD_OFF;
@@ -250,7 +264,7 @@ impl Runner {
             {
                 return Err(LeadError::Taken(controller));
             }
-            state.log.lead(predecessor).await
+            state.log().lead(predecessor).await
         })
     }
 }

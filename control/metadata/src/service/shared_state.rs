@@ -1,21 +1,28 @@
 //! State that the tasks of the control thread share: the log, the current image and the controller.
 
 use std::cell::{Cell, RefCell};
+use std::pin::pin;
 use std::sync::Arc;
 
+use futures_util::future::{Either, select};
 use reactor::Instant;
 use reactor::sync::Notify;
 use types::{ControllerEpoch, Offset};
 
 use super::log_writes::Obstacle;
 use super::metrics::ControlMetrics;
+use super::relocation::Relocation;
+use super::session::Session;
 use crate::image::ClusterImage;
 use crate::store::{Leadership, Member, MetaLog};
 
 /// Invariants: every shard of this broker uses `image`. While `leading` is set, only the runner appends.
 pub(super) struct SharedState {
     pub(super) me: Member,
-    pub(super) log: MetaLog,
+    pub(super) session: Arc<Session>,
+    pub(super) relocation: Relocation,
+    log: RefCell<MetaLog>,
+    log_replaced: Notify,
     image: RefCell<Arc<ClusterImage>>,
     leading: Cell<Option<ControllerEpoch>>,
     /// The controller, according to the store.
@@ -54,15 +61,21 @@ impl Suspicion {
 impl SharedState {
     pub(super) fn new(
         me: Member,
+        session: Arc<Session>,
+        relocation: Relocation,
         log: MetaLog,
         image: ClusterImage,
         metrics: Arc<ControlMetrics>,
     ) -> SharedState {
         let controller = log.controller();
         metrics.set_controller(controller.as_ref());
+        metrics.set_store(relocation.store().kind());
         SharedState {
             me,
-            log,
+            session,
+            relocation,
+            log: RefCell::new(log),
+            log_replaced: Notify::new(),
             image: RefCell::new(Arc::new(image)),
             leading: Cell::new(None),
             last_controller: RefCell::new(controller.clone()),
@@ -72,6 +85,27 @@ impl SharedState {
             stopping: Cell::new(false),
             metrics,
             changed: Notify::new(),
+        }
+    }
+
+    /// A move replaces the log, so no task keeps the handle.
+    pub(super) fn log(&self) -> MetaLog {
+        self.log.borrow().clone()
+    }
+
+    pub(super) fn replace_log(&self, log: MetaLog) {
+        self.set_controller(log.controller());
+        self.log.replace(log);
+        self.metrics.set_store(self.relocation.store().kind());
+        self.log_replaced.notify_waiters();
+    }
+
+    /// Waits for an event of the log. `None`: a move has replaced the log.
+    async fn of_log<T>(&self, event: impl AsyncFnOnce(&MetaLog) -> T) -> Option<T> {
+        let (replaced, log) = (self.log_replaced.notified(), self.log());
+        match select(pin!(replaced), pin!(event(&log))).await {
+            Either::Left(_) => None,
+            Either::Right((event, _)) => Some(event),
         }
     }
 
@@ -96,9 +130,9 @@ impl SharedState {
 
     pub(super) fn set_leading(&self, epoch: Option<ControllerEpoch>) {
         self.leading.set(epoch);
-        self.metrics.set_voter_ids(self.log.voters());
+        self.metrics.set_voter_ids(self.log().voters());
         self.metrics.set_leading(epoch);
-        self.metrics.set_controller(self.log.controller().as_ref());
+        self.metrics.set_controller(self.log().controller().as_ref());
         self.changed.notify_waiters();
     }
 
@@ -115,19 +149,25 @@ impl SharedState {
         loop {
             self.report_controller();
             let seen = self.controller();
-            let controller = self.log.controller_changed(seen.as_ref()).await;
-            if let Some(controller) = &controller {
-                tracing::info!(
-                    id = controller.controller.0,
-                    epoch = controller.epoch.0,
-                    "controller changed"
-                );
-                self.last_controller.replace(Some(controller.clone()));
+            let changed = self.of_log(async |log| log.controller_changed(seen.as_ref()).await);
+            if let Some(controller) = changed.await {
+                self.set_controller(controller);
             }
-            self.metrics.set_controller(controller.as_ref());
-            *self.controller.borrow_mut() = controller;
-            self.changed.notify_waiters();
         }
+    }
+
+    fn set_controller(&self, controller: Option<Leadership>) {
+        if let Some(controller) = &controller {
+            tracing::info!(
+                id = controller.controller.0,
+                epoch = controller.epoch.0,
+                "controller changed"
+            );
+            self.last_controller.replace(Some(controller.clone()));
+        }
+        self.metrics.set_controller(controller.as_ref());
+        *self.controller.borrow_mut() = controller;
+        self.changed.notify_waiters();
     }
 
     /// Records a suspicion that the controller of an epoch is dead.
@@ -194,9 +234,10 @@ impl SharedState {
 
     /// Keeps the metrics up to date about whether the log rejects writes.
     pub(super) async fn follow_refusals(&self) {
-        let mut seen = None;
+        let mut seen: Option<String> = None;
         loop {
-            seen = self.log.refusal_changed(seen.as_deref()).await;
+            let changed = self.of_log(async |log| log.refusal_changed(seen.as_deref()).await);
+            seen = changed.await.flatten();
             self.metrics.log_writes().set(Obstacle::Refused, seen.as_deref());
         }
     }

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
-use crate::controller::serves_tiering;
+use crate::controller::{has_log_ended, serves_tiering};
 use crate::image::ClusterImage;
 use crate::store::MetaLog;
 
@@ -34,6 +34,9 @@ impl Snapshots {
     }
 
     pub(super) fn make_if_due(&mut self, log: &MetaLog, image: &ClusterImage) {
+        if has_log_ended(image) {
+            return;
+        }
         let bytes = log.bytes_since_snapshot();
         let is_running = self.running.as_ref().is_some_and(|task| !task.is_finished());
         self.has_tiering_level |= serves_tiering(image);
@@ -44,16 +47,26 @@ impl Snapshots {
     }
 
     pub(super) async fn finish(&mut self, log: &MetaLog, image: &ClusterImage) {
-        if let Some(running) = self.running.take() {
-            running.await;
-        }
+        self.wait().await;
         let bytes = log.bytes_since_snapshot();
-        if bytes >= SNAPSHOT_AT_CLOSE_BYTES.min(self.due_bytes) || self.has_given_up_tiering(image) {
+        let is_due = bytes >= SNAPSHOT_AT_CLOSE_BYTES.min(self.due_bytes) || self.has_given_up_tiering(image);
+        if is_due && !has_log_ended(image) {
             self.make(log, image, bytes);
         }
+        self.wait().await;
+    }
+
+    /// Waits for the snapshot that is being written.
+    pub(super) async fn wait(&mut self) {
         if let Some(running) = self.running.take() {
             running.await;
         }
+    }
+
+    /// The log has moved to another store.
+    pub(super) fn forget(&mut self) {
+        self.running.take().inspect(|running| running.abort());
+        self.retry_bytes.set(0);
     }
 
     fn has_given_up_tiering(&self, image: &ClusterImage) -> bool {

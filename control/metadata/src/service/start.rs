@@ -21,8 +21,9 @@ use super::peers::{OpenNetwork, Peers};
 use super::port::{Call, CallError, ControllerPort, ServiceFault};
 use super::predecessor;
 use super::queue::Queue;
+use super::relocation::{NextStore, Relocation};
 use super::remote::RemoteCalls;
-use super::replay::{ReplayError, replay};
+use super::replay::{ReplayError, Replayed, replay};
 use super::runner::{Publish, Runner};
 use super::session::Session;
 use super::shared_state::SharedState;
@@ -36,7 +37,9 @@ use config::{BrokerConfig, Endpoint};
 
 pub struct ServiceConfig {
     pub broker: Arc<BrokerConfig>,
+    /// The store that the data directory uses.
     pub store: StoreConfig,
+    pub next_store: Option<NextStore>,
     /// This process. Its endpoint is that of the control listener, if there is one.
     pub member: Member,
     pub shard_count: usize,
@@ -177,15 +180,22 @@ pub(super) async fn prepare(
     if let StoreConfig::Quorum(quorum) = &config.store {
         admission::check_copy(&quorum.dir, &member, config.is_of_earlier_release).await?;
     }
+    let peers: Option<Rc<dyn Peers>> = network.as_ref().map(|network| network.peers.clone());
     let mut store_watch = StoreWatch::new(config.metrics.clone(), config.store.endpoints());
-    let opening = MetaLog::open(&config.store, &member);
-    let Opened { log, cluster_id } = store_watch.while_opening(opening).await?;
+    let relocation = Relocation::new(config.store, config.next_store, &member, peers.clone());
+    let opening = store_watch.while_opening(MetaLog::open(relocation.store(), &member));
+    let Opened { log, cluster_id } = match relocation.unless_moved(Offset::ZERO, opening).await {
+        Ok(opened) => opened?,
+        Err(kind) => relocation.join(&kind, None).await?,
+    };
     let timing = &config.broker.cluster;
     let session_timeout = Duration::from_millis(timing.session_timeout_ms);
     let heartbeat_every = Duration::from_millis(timing.heartbeat_interval_ms);
     let controller = Controller::new(Arc::clone(&config.broker), config.shard_count);
     let state = Rc::new(SharedState::new(
         member,
+        config.session.clone(),
+        relocation,
         log,
         ClusterImage::empty(&cluster_id),
         config.metrics,
@@ -199,7 +209,6 @@ pub(super) async fn prepare(
         timing,
         is_alone,
     ));
-    let peers: Option<Rc<dyn Peers>> = network.as_ref().map(|network| network.peers.clone());
     let router = Rc::new(CallRouter::new(
         state.clone(),
         queue.clone(),
@@ -221,22 +230,15 @@ pub(super) async fn prepare(
     if !is_alone {
         reactor::spawn(store_watch.run(state.clone(), membership.clone())).detach();
     }
-    state
-        .log
-        .caught_up()
-        .await
-        .map_err(AppendError::from)
-        .map_err(ServiceFault::from)?;
-    let cluster_id = state.log.learned_cluster_id().unwrap_or(cluster_id);
-    let seen = replay(&state.log, &cluster_id).await?;
-    if is_alone {
-        admission::check(state.me.id, &state.log.voters(), &seen.image)?;
+    let seen = read_log(&state, cluster_id).await?;
+    if matches!(state.log(), MetaLog::Embedded(_)) {
+        admission::check(state.me.id, &state.log().voters(), &seen.image)?;
         admission::check_tiered(&seen.image, config.is_of_earlier_release)?;
     }
-    let formatted = state.log.bootstrap_records()?.unwrap_or_default();
+    let formatted = state.log().bootstrap_records()?.unwrap_or_default();
     admission::check_levels(&seen.image, &formatted)?;
     admission::check_bucket(&seen.image, config.broker.remote.is_some())?;
-    if let Some(peers) = peers.as_deref().filter(|_| !state.log.is_local()) {
+    if let Some(peers) = peers.as_deref().filter(|_| !state.log().is_local()) {
         let timeout = session_timeout * PREDECESSOR_SESSIONS;
         predecessor::await_end(peers, &state.me, &seen.image, timeout).await?;
     }
@@ -258,10 +260,33 @@ pub(super) async fn prepare(
     };
     if is_alone {
         // There are no shards yet. The image that they begin with contains the changes of the takeover.
-        let epoch = runner.state.log.lead(None).await?;
+        let epoch = runner.state.log().lead(None).await?;
         runner.take_over(epoch, None).await?;
     }
     Ok(Prepared { runner, membership })
+}
+
+/// Replays the log. If it has ended, follows it to the next store.
+async fn read_log(state: &SharedState, cluster_id: String) -> Result<Replayed, StartError> {
+    loop {
+        let log = state.log();
+        match state
+            .relocation
+            .unless_moved(log.start_offset(), log.caught_up())
+            .await
+        {
+            Ok(caught_up) => caught_up.map_err(|fault| ServiceFault::from(AppendError::from(fault)))?,
+            Err(kind) => {
+                state.relocation.join(&kind, Some(state)).await?;
+                continue;
+            }
+        }
+        let mut seen = replay(&log, log.learned_cluster_id().as_ref().unwrap_or(&cluster_id)).await?;
+        if !seen.has_ended() {
+            return Ok(seen);
+        }
+        state.relocation.continue_log(state, &mut seen, false).await?;
+    }
 }
 
 pub(super) async fn serve(
@@ -285,7 +310,11 @@ pub(super) async fn serve(
         let state = runner.state.clone();
         reactor::spawn(async move { state.follow_controller().await }).detach();
         reactor::spawn(runner.watch.clone().resign_if_stalled(runner.session.clone())).detach();
-        if !runner.state.log.is_local() {
+        let is_prepared = runner.state.relocation.next().is_some();
+        if is_prepared {
+            reactor::spawn(Relocation::watch(runner.state.clone())).detach();
+        }
+        if is_prepared || !runner.state.log().is_local() {
             reactor::spawn(runner.watch.clone().ask_store()).detach();
         }
     }

@@ -73,9 +73,10 @@ impl StoreWatch {
     /// Runs until the broker stops or leaves.
     pub(super) async fn run(mut self, state: Rc<SharedState>, membership: Rc<Membership>) {
         while !state.is_stopping() && !membership.is_leaving() {
-            self.metrics.set_voters(state.log.voters_answering());
-            self.metrics.set_voter_ids(state.log.voters());
-            self.update(state.log.obstacle().as_deref()).await;
+            self.endpoints = state.relocation.store().endpoints();
+            self.metrics.set_voters(state.log().voters_answering());
+            self.metrics.set_voter_ids(state.log().voters());
+            self.update(state.log().obstacle().as_deref()).await;
             reactor::sleep(CHECK_INTERVAL).await;
         }
     }

@@ -56,6 +56,7 @@ fn config(dir: &Path, port_count: usize, snapshot_bytes: u64) -> ServiceConfig {
     ServiceConfig {
         broker: Arc::new(broker),
         store: StoreConfig::Embedded { dir: dir.to_owned() },
+        next_store: None,
         member: Member::for_tests(1),
         shard_count: 1,
         port_count,
@@ -261,7 +262,7 @@ fn a_failed_log_fails_the_calls_and_ends_the_service() {
         let prepared = start::prepare(config, Box::new(published.clone()))
             .await
             .expect("prepares");
-        let crate::store::MetaLog::Embedded(log) = &prepared.runner.state.log else {
+        let crate::store::MetaLog::Embedded(log) = prepared.runner.state.log() else {
             panic!("another store");
         };
         let log = log.clone();
@@ -388,7 +389,7 @@ fn full_disk_rejects_only_changes() {
         let prepared = start::prepare(config, Box::new(published.clone()))
             .await
             .expect("prepares");
-        let crate::store::MetaLog::Embedded(log) = &prepared.runner.state.log else {
+        let crate::store::MetaLog::Embedded(log) = prepared.runner.state.log() else {
             panic!("another store");
         };
         let log = log.clone();

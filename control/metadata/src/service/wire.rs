@@ -16,6 +16,8 @@ pub(super) enum Question {
     Identify,
     /// Asks whether the member misses the controller of this epoch, too. Releases up to 0.4.0 do not understand it.
     Suspects(ControllerEpoch),
+    /// Asks for the stores of the member. Releases up to 0.5.0 do not understand it.
+    Store { with_check: bool },
     /// A request to the active controller.
     Decide(Box<Request>),
 }
@@ -24,6 +26,7 @@ pub(super) enum Question {
 pub(super) enum Reply {
     Pong,
     Suspects(bool),
+    Store(Box<super::store_survey::MemberStore>),
     /// The answer to [`Question::Identify`].
     Process {
         broker_id: BrokerId,

@@ -8,13 +8,16 @@ use std::sync::{Arc, OnceLock};
 pub const SECRET_BYTES: usize = 32;
 
 /// All threads of a broker share it. Empty until it is known: a store on other machines keeps it, and a quorum's
-/// operators configure it.
+/// operators configure it. A broker that moves from such a store to a quorum has both secrets, and accepts both.
 #[derive(Clone, Default)]
 pub struct ClusterSecret(Arc<Shared>);
 
 #[derive(Default)]
 struct Shared {
-    bytes: OnceLock<[u8; SECRET_BYTES]>,
+    configured: Option<[u8; SECRET_BYTES]>,
+    learned: OnceLock<[u8; SECRET_BYTES]>,
+    /// The broker uses a shared store, whose other members may lack the configured secret.
+    prefers_learned: AtomicBool,
     is_required: AtomicBool,
     /// The secret before key stretching, if the operator has configured it. The operator then also decides whether it is required.
     unstretched: Option<[u8; SECRET_BYTES]>,
@@ -28,14 +31,37 @@ impl ClusterSecret {
         is_required: bool,
     ) -> ClusterSecret {
         ClusterSecret(Arc::new(Shared {
-            bytes: bytes.into(),
+            configured: Some(bytes),
             is_required: is_required.into(),
             unstretched: Some(unstretched),
+            ..Shared::default()
         }))
     }
 
+    /// The secret that this broker proves.
     pub fn bytes(&self) -> Option<&[u8; SECRET_BYTES]> {
-        self.0.bytes.get()
+        self.known().next()
+    }
+
+    /// A second secret that other brokers may prove during a move.
+    pub fn other(&self) -> Option<&[u8; SECRET_BYTES]> {
+        self.known().nth(1)
+    }
+
+    fn known(&self) -> impl Iterator<Item = &[u8; SECRET_BYTES]> {
+        let mut both = [self.0.configured.as_ref(), self.0.learned.get()];
+        if self.0.prefers_learned.load(Ordering::Relaxed) {
+            both.reverse();
+        }
+        both.into_iter().flatten()
+    }
+
+    pub(super) fn prefer_learned(&self, has_shared_store: bool) {
+        self.0.prefers_learned.store(has_shared_store, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_learned(&self) -> bool {
+        self.0.learned.get().is_some()
     }
 
     /// The key of earlier releases. The random secret of a store needs no stretching.
@@ -55,7 +81,7 @@ impl ClusterSecret {
 
     /// Takes over the secret of the store. The first one counts.
     pub(super) fn learn(&self, bytes: [u8; SECRET_BYTES]) {
-        let _known = self.0.bytes.set(bytes);
+        let _known = self.0.learned.set(bytes);
     }
 
     /// Brokers of earlier versions do not know the secret. As soon as every broker does, it is required.

@@ -169,11 +169,20 @@ pub enum OpenError {
     /// The store answers, but rejects our requests.
     #[error("{0}")]
     Store(StoreError),
+    #[error("the store has a log of this cluster that has not ended: choose another ringlog.store.prefix")]
+    InUse,
+    #[error("the first snapshot of the next store: {0}")]
+    FirstSnapshot(AppendError),
     #[error("the store's snapshot {name} is incomplete: {what}")]
     SnapshotChunks { name: String, what: String },
 }
 
 impl OpenError {
+    /// Whether the store has not answered, so that a retry may succeed.
+    pub(crate) fn is_unavailable(&self) -> bool {
+        matches!(self, OpenError::Store(StoreError::Unavailable(_)))
+    }
+
     /// Adds the remedy if this is damage in the files of a quorum's member, which are in `dir`.
     pub(super) fn of_voter(self, id: BrokerId, dir: &Path) -> OpenError {
         let is_damage = match &self {

@@ -20,7 +20,7 @@
 //!
 //! A handle is cheap to clone, and belongs to the reactor on which it was opened.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use reactor::disk;
@@ -69,6 +69,67 @@ pub enum StoreConfig {
 }
 
 impl StoreConfig {
+    /// The scheme of its address.
+    pub fn kind(&self) -> &'static str {
+        match self {
+            StoreConfig::Embedded { .. } => "embedded",
+            #[cfg(feature = "etcd")]
+            StoreConfig::Etcd { .. } => "etcd",
+            #[cfg(feature = "zookeeper")]
+            StoreConfig::ZooKeeper { .. } => "zookeeper",
+            StoreConfig::Quorum(_) => super::switch::QUORUM,
+            // It stands in for etcd.
+            #[cfg(feature = "simulation")]
+            StoreConfig::Memory { .. } => "etcd",
+        }
+    }
+
+    pub(super) fn dir(&self) -> Option<&Path> {
+        match self {
+            StoreConfig::Embedded { dir } | StoreConfig::Quorum(QuorumConfig { dir, .. }) => Some(dir),
+            #[allow(unreachable_patterns, reason = "a build may have no other store")]
+            _ => self.shared()?.dir.as_deref(),
+        }
+    }
+
+    /// `None` if the members keep the log themselves.
+    pub fn shared(&self) -> Option<&SharedConfig> {
+        match self {
+            StoreConfig::Embedded { .. } | StoreConfig::Quorum(_) => None,
+            #[cfg(feature = "etcd")]
+            StoreConfig::Etcd { shared, .. } => Some(shared),
+            #[cfg(feature = "zookeeper")]
+            StoreConfig::ZooKeeper { shared, .. } => Some(shared),
+            #[cfg(feature = "simulation")]
+            StoreConfig::Memory { shared, .. } => Some(shared),
+        }
+    }
+
+    /// Starts the client of a shared store.
+    #[cfg_attr(not(feature = "simulation"), allow(unused_variables))]
+    pub(super) fn connect(&self, member: &Member) -> Result<Option<Store>, OpenError> {
+        Ok(match self {
+            StoreConfig::Embedded { .. } | StoreConfig::Quorum(_) => None,
+            #[cfg(feature = "etcd")]
+            StoreConfig::Etcd { etcd, .. } => Some(Store::Etcd(start(EtcdStore::start(etcd.clone()))?)),
+            #[cfg(feature = "zookeeper")]
+            StoreConfig::ZooKeeper { zookeeper, shared } => {
+                let store = start(ZooKeeperStore::start(zookeeper.clone(), shared.lease))?;
+                Some(Store::ZooKeeper(store))
+            }
+            #[cfg(feature = "simulation")]
+            StoreConfig::Memory { cluster, .. } => Some(Store::Memory(cluster.client(member.id.0))),
+        })
+    }
+
+    /// The control listeners of the voters that the configuration names.
+    pub fn voter_endpoints(&self) -> Vec<Endpoint> {
+        match self {
+            StoreConfig::Quorum(quorum) => quorum.voters.iter().map(|voter| voter.endpoint.clone()).collect(),
+            _ => Vec::new(),
+        }
+    }
+
     /// Addresses of a store on other machines.
     pub fn endpoints(&self) -> Vec<Endpoint> {
         match self {
@@ -181,48 +242,46 @@ impl MetaLog {
     /// Opens the store, repairs what a crash left, and registers `member` for as long as this handle lives.
     /// Waits for a store on other machines. Also returns the cluster's id; a new cluster gets its id here.
     pub async fn open(config: &StoreConfig, member: &Member) -> Result<Opened, OpenError> {
-        match config {
-            StoreConfig::Embedded { dir } => {
-                if let Some(recorded) = shared::recorded_store(dir)? {
-                    return Err(OpenError::OtherStore {
-                        recorded,
-                        configured: "embedded",
-                    });
-                }
-                let log = EmbeddedMetaLog::open(dir, member.clone())?;
-                Ok(Opened {
-                    log: MetaLog::Embedded(log),
-                    cluster_id: member.cluster_id.clone().unwrap_or_default(),
-                })
-            }
-            #[cfg(feature = "etcd")]
-            StoreConfig::Etcd { etcd, shared } => {
-                let store = start(EtcdStore::start(etcd.clone()))?;
-                MetaLog::open_shared(Store::Etcd(store), shared, member).await
-            }
-            #[cfg(feature = "zookeeper")]
-            StoreConfig::ZooKeeper { zookeeper, shared } => {
-                let store = start(ZooKeeperStore::start(zookeeper.clone(), shared.lease))?;
-                MetaLog::open_shared(Store::ZooKeeper(store), shared, member).await
-            }
+        MetaLog::open_with(config, config.connect(member)?, member).await
+    }
+
+    /// `client` is the result of [`StoreConfig::connect`].
+    pub(super) async fn open_with(
+        config: &StoreConfig,
+        client: Option<Store>,
+        member: &Member,
+    ) -> Result<Opened, OpenError> {
+        member.secret.prefer_learned(client.is_some());
+        if let Some((store, shared)) = client.zip(config.shared()) {
+            return MetaLog::open_shared(store, shared, member).await;
+        }
+        let dir = config.dir().unwrap_or(Path::new(""));
+        if let Some(recorded) = shared::recorded_store(dir)? {
+            let configured = config.kind();
+            return Err(OpenError::OtherStore { recorded, configured });
+        }
+        let (log, cluster_id) = match config {
             StoreConfig::Quorum(config) => {
-                if let Some(recorded) = shared::recorded_store(&config.dir)? {
-                    return Err(OpenError::OtherStore {
-                        recorded,
-                        configured: "quorum",
-                    });
-                }
                 let (log, cluster_id) = QuorumMetaLog::open(config, member)?;
-                Ok(Opened {
-                    log: MetaLog::Quorum(log),
-                    cluster_id,
-                })
+                (MetaLog::Quorum(log), cluster_id)
             }
-            #[cfg(feature = "simulation")]
-            StoreConfig::Memory { cluster, shared } => {
-                let store = Store::Memory(cluster.client(member.id.0));
-                MetaLog::open_shared(store, shared, member).await
+            _ => {
+                let log = EmbeddedMetaLog::open(dir, member.clone())?;
+                (
+                    MetaLog::Embedded(log),
+                    member.cluster_id.clone().unwrap_or_default(),
+                )
             }
+        };
+        Ok(Opened { log, cluster_id })
+    }
+
+    /// Ends all writes to the data directory, although other handles may remain: another store continues the log.
+    pub fn close(&self) {
+        match self {
+            MetaLog::Embedded(_) => {}
+            MetaLog::Shared(log) => log.close(),
+            MetaLog::Quorum(log) => log.close(),
         }
     }
 

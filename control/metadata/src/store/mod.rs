@@ -1,6 +1,6 @@
 //! The metadata log: makes the controller's decisions durable, and delivers them to every broker.
 //!
-//! [`MetaLog`] is one type over several backends. A cluster uses exactly one, chosen at the start. The
+//! [`MetaLog`] is one type over several backends. A cluster uses exactly one at a time. The
 //! backends differ in where the log is kept, and in how a deposed controller is prevented from writing. State
 //! machine, image and tests are shared.
 
@@ -14,6 +14,8 @@ mod meta_log;
 mod plan;
 mod quorum;
 pub mod shared;
+mod successor;
+pub mod switch;
 
 pub use batch::{LogBatch, describe_control};
 pub use cluster_secret::{ClusterSecret, SECRET_BYTES};
@@ -22,3 +24,4 @@ pub use meta_log::{
     Appended, LeadError, Leadership, Member, MetaLog, Opened, Snapshot, SnapshotId, StoreConfig,
 };
 pub use plan::{BATCH_BYTES_MAX, Plan, RecordTooLarge};
+pub use successor::Successor;

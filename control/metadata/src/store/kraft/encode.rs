@@ -70,7 +70,7 @@ pub fn decode(bytes: &Bytes, from: Offset) -> Result<Vec<Entry>, DecodeBatchErro
 }
 
 /// The control records of these voters for a snapshot.
-pub(super) fn quorum(voters: Option<&VoterSet>) -> Quorum {
+pub(in crate::store) fn quorum(voters: Option<&VoterSet>) -> Quorum {
     let mut quorum = Quorum::default();
     if let Some(voters) = voters {
         quorum.replay(&Control::KraftVersion(voters_record::encode_version(1)));

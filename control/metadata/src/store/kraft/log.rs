@@ -104,6 +104,13 @@ impl QuorumMetaLog {
         Ok((log, cluster_id))
     }
 
+    /// See [`crate::store::MetaLog::close`].
+    pub fn close(&self) {
+        self.0.tasks.iter().for_each(Task::abort);
+        let moved = self.fault("use", "the metadata has moved to another store");
+        self.host().fault.replace(Some(moved));
+    }
+
     /// Waits until this replica has every record that was committed before it was opened. Before that its end may be any earlier one,
     /// even the start of the log.
     pub async fn caught_up(&self) -> Result<(), LogFault> {

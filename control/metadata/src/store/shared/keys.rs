@@ -68,6 +68,20 @@ impl Keys {
         is_ours.then(|| digits.parse().ok()).flatten().map(Offset)
     }
 
+    pub(super) fn moved(&self) -> String {
+        format!("{}/moved", self.prefix)
+    }
+
+    /// Exists while a broker tries whether it may write.
+    pub(super) fn move_check(&self, id: BrokerId) -> String {
+        format!("{}/move_check-{}", self.prefix, id.0)
+    }
+
+    pub(super) fn is_move_check(&self, key: &str) -> bool {
+        key.strip_prefix(&self.prefix)
+            .is_some_and(|name| name.starts_with("/move_check-"))
+    }
+
     pub(super) fn snapshot_head(&self) -> String {
         format!("{}/snap_head", self.prefix)
     }

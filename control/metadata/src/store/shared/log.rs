@@ -39,15 +39,19 @@ struct Membership {
     position: Option<PositionFile>,
 }
 
-impl Drop for Membership {
-    fn drop(&mut self) {
-        for task in &self.tasks {
-            task.abort();
-        }
-        self.shared.store.revoke(self.shared.state.borrow().lease);
+impl Membership {
+    fn stop(&self) {
+        self.tasks.iter().for_each(Task::abort);
         if let Some(position) = &self.position {
             position.write_last(&self.shared);
         }
+    }
+}
+
+impl Drop for Membership {
+    fn drop(&mut self) {
+        self.shared.store.revoke(self.shared.state.borrow().lease);
+        self.stop();
     }
 }
 
@@ -195,6 +199,11 @@ impl StoreMetaLog {
             tasks,
             position,
         }))
+    }
+
+    /// See [`crate::store::MetaLog::close`].
+    pub fn close(&self) {
+        self.0.stop();
     }
 
     pub(super) fn shared(&self) -> &Rc<Shared> {

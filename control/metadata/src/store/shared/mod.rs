@@ -8,6 +8,7 @@
 //! PREFIX/controller_epoch              the last epochs: controller and start offset. Every append checks its version: the fence
 //! PREFIX/log/OFFSET                    one record batch, by the offset of its first record (20 digits)
 //! PREFIX/log_head                      the log's id and next offset; each append changes it
+//! PREFIX/moved                         the offset at which this log has continued that of another store
 //! PREFIX/snap_head                     the current snapshot, and the start of the log
 //! PREFIX/snap/NAME-CHUNK               a snapshot's bytes in pieces
 //! ```
@@ -35,6 +36,7 @@
 
 mod entry;
 mod follow;
+mod import;
 mod keys;
 mod log;
 mod open;
@@ -46,8 +48,9 @@ mod snapshot;
 mod value;
 mod write;
 
+pub(super) use import::Import;
 pub use log::StoreMetaLog;
 pub use open::SharedConfig;
 pub use position::Position;
-pub(super) use position::recorded_store;
+pub(super) use position::{FILE as POSITION_FILE, recorded_store};
 pub use value::ValueError;

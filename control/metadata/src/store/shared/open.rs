@@ -247,6 +247,6 @@ pub(super) async fn read_range(
     }
 }
 
-fn new_id() -> Uuid {
+pub(super) fn new_id() -> Uuid {
     UuidText::new_id(&mut reactor::random_u64)
 }

@@ -16,7 +16,7 @@ use super::value::ValueError;
 use crate::store::error::OpenError;
 
 /// In the first log directory.
-const FILE: &str = "metadata.store";
+pub(in crate::store) const FILE: &str = "metadata.store";
 const LAYOUT: &str = "ringlog 1";
 /// Characters of an unknown first line that an error shows.
 const LAYOUT_CHARS_MAX: usize = 40;

@@ -17,7 +17,7 @@ const BROKERS_MAX: usize = 10_000;
 pub(super) async fn learn(store: &Store, keys: &Keys, member: &Member) -> Result<(), OpenError> {
     let key = keys.secret();
     let mut backoff = Backoff::default();
-    while member.secret.bytes().is_none() {
+    while !member.secret.is_learned() {
         if let Some(found) = read(store, &key).await? {
             let secret = value::decode_secret(&found.value).map_err(|what| OpenError::Value {
                 key: key.clone(),

@@ -83,6 +83,15 @@ pub(super) fn decode_cluster_id(bytes: &[u8]) -> Result<String, ValueError> {
     Fields::parse(bytes)?.get("id", |id| (!id.is_empty()).then(|| id.to_owned()))
 }
 
+/// `moved`.
+pub(super) fn encode_moved(offset: Offset) -> Vec<u8> {
+    text(&[("offset", offset.0.to_string())])
+}
+
+pub(super) fn decode_moved(bytes: &[u8]) -> Result<Offset, ValueError> {
+    Fields::parse(bytes)?.number("offset").map(Offset)
+}
+
 /// `secret`, in hexadecimal digits.
 pub(super) fn encode_secret(secret: &[u8; SECRET_BYTES]) -> Vec<u8> {
     text(&[(
