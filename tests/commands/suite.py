@@ -51,6 +51,7 @@ PRINTING = {
     "quota list": [],
     "quota remove": ["--user", "alice", "producer_byte_rate"],
     "cluster info": [],
+    "cluster store": [],
     "cluster health": [],
     "cluster brokers": [],
     "cluster activity": [],
@@ -88,7 +89,7 @@ PRINTING = {
 }
 # Commands that run until they are stopped, or need several brokers.
 OTHERS = {"serve", "bench ceiling", "cluster quorum", "cluster unregister", "cluster add-voter", "cluster remove-voter",
-          "cluster rebuild-quorum"}
+          "cluster rebuild-quorum", "cluster move-store"}
 # Commands that need an open transaction or authentication: see tests/inspection.
 OTHERS |= {"transaction describe", "transaction abort", "token create", "token list", "token renew", "token expire"}
 # It needs the result of a run: see tests/records.

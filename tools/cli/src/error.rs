@@ -41,6 +41,9 @@ pub enum CliError {
     /// The bucket or the cluster is in a state that does not allow a restore.
     #[error("{0}")]
     Restore(String),
+    /// The brokers are not prepared for a move of the metadata.
+    #[error("{0}")]
+    Store(String),
     /// The bucket cannot be reached or read.
     #[error("{0}")]
     Bucket(String),
@@ -97,6 +100,7 @@ impl CliError {
             CliError::Usage(_) => "USAGE",
             CliError::Copy(_) => "CANNOT_COPY",
             CliError::Restore(_) => "CANNOT_RESTORE",
+            CliError::Store(_) => "CANNOT_MOVE",
             CliError::Operation(error) => return error.cause(),
             CliError::Unfinished(_) => "UNFINISHED",
             CliError::Cancelled(_) => "CANCELLED",

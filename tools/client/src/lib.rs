@@ -59,6 +59,7 @@ mod resource;
 mod retry;
 mod security;
 mod service_api;
+mod store;
 mod tiers;
 mod token;
 mod topic;

@@ -10,6 +10,7 @@ mod health;
 mod info;
 mod log_dirs;
 mod quorum;
+mod store;
 mod unregister;
 mod upload;
 mod voter;
@@ -52,6 +53,12 @@ pub enum ClusterAction {
     AddVoter(voter::AddVoter),
     /// Remove a voter from the metadata quorum.
     RemoveVoter(voter::RemoveVoter),
+    /// Show which metadata store each broker uses, and which one it is prepared for.
+    Store(store::Store),
+    /// Move the metadata of the running cluster to the store in the brokers' ringlog.store.next.
+    ///
+    /// The brokers do the work, so it continues without this command. The command can be repeated: it then waits for the move.
+    MoveStore(store::MoveStore),
     /// Upload all records of tiered and compacted topics now, and back up metadata and offsets. Waits, and says what the bucket still lacks.
     Upload(upload::Upload),
     /// Restore the topics, configs, offsets, quotas and ACLs of a lost cluster from the bucket of tiered storage.
@@ -74,6 +81,8 @@ impl ClusterAction {
             Self::Quorum(action) => action.run(),
             Self::AddVoter(action) => action.run(),
             Self::RemoveVoter(action) => action.run(),
+            Self::Store(action) => action.run(),
+            Self::MoveStore(action) => action.run(),
             Self::Upload(action) => action.run(),
             Self::Restore(action) => action.run(),
         }
