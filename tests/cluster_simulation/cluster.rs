@@ -1,6 +1,6 @@
 //! The simulated machines of a seed and their brokers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -36,6 +36,8 @@ pub struct Cluster {
     pub brokers: Vec<Broker>,
     /// The brokers that [`Cluster::start_missing`] leaves down.
     pub absent: BTreeSet<usize>,
+    /// Properties of single brokers, which replace those of the plan at the next start.
+    pub properties: BTreeMap<usize, Vec<String>>,
     /// The store, which runs on a machine of its own.
     pub store: MemoryCluster,
     store_host: HostId,
@@ -98,6 +100,7 @@ impl Cluster {
             bucket: SimulatedBucket::new(!seed),
             model: Model::new(plan.partitions),
             absent: (plan.brokers - plan.spare_brokers..plan.brokers).collect(),
+            properties: BTreeMap::new(),
             world,
             name,
             plan,
@@ -138,17 +141,14 @@ impl Cluster {
         }
         self.brokers[index].shard_count = self.next_shard_count(index);
         let config = self.config(index);
-        let store = match self.plan.store {
-            StoreKind::Embedded | StoreKind::Quorum => None,
-            StoreKind::Memory => Some(StoreConfig::Memory {
-                cluster: self.store.clone(),
-                shared: SharedConfig {
-                    prefix: "/ringlog".to_owned(),
-                    lease: self.plan.store_lease,
-                    dir: Some("/data".into()),
-                },
-            }),
-        };
+        let store = Some(StoreConfig::Memory {
+            cluster: self.store.clone(),
+            shared: SharedConfig {
+                prefix: "/ringlog".to_owned(),
+                lease: self.plan.store_lease,
+                dir: Some("/data".into()),
+            },
+        });
         let bucket = Some(self.bucket.connect(index));
         let life = async move {
             let ended = ringlog::serve::run(config, BackendChoice::Auto, store, bucket, |serving| {
@@ -249,12 +249,23 @@ impl Cluster {
         count as usize
     }
 
+    /// The first brokers are the voters of a quorum.
+    pub fn store_url(&self, kind: StoreKind, voter_count: usize) -> String {
+        match kind {
+            StoreKind::Embedded => "embedded".to_owned(),
+            StoreKind::Memory => "etcd://store:2379".to_owned(),
+            StoreKind::Quorum => {
+                let voters = (1..=voter_count).map(|id| format!("{id}@{}-{id}:{CONTROL_PORT}", self.name));
+                format!("quorum://{}", voters.collect::<Vec<_>>().join(","))
+            }
+        }
+    }
+
     fn config(&self, index: usize) -> BrokerConfig {
         let mut settings = Settings::default();
         let shard_count = self.brokers[index].shard_count;
         let cores: Vec<String> = (0..shard_count).map(|core| core.to_string()).collect();
         let replication = self.plan.brokers.min(3);
-        let name = self.name;
         let pairs = [
             format!("node.id={}", index + 1),
             format!("listeners=PLAINTEXT://0.0.0.0:{PORT}"),
@@ -276,18 +287,12 @@ impl Cluster {
             format!("min.insync.replicas={}", self.plan.min_insync),
             format!("replica.lag.time.max.ms={}", self.plan.lag_max.as_millis()),
             format!("replica.fetch.wait.max.ms={}", self.plan.fetch_wait.as_millis()),
-            match self.plan.store {
-                StoreKind::Embedded => "ringlog.store=embedded".to_owned(),
-                StoreKind::Memory => "ringlog.store=etcd://store:2379".to_owned(),
-                StoreKind::Quorum => {
-                    let voters = (1..=3).map(|id| format!("{id}@{name}-{id}:{CONTROL_PORT}"));
-                    format!("ringlog.store=quorum://{}", voters.collect::<Vec<_>>().join(","))
-                }
-            },
+            format!("ringlog.store={}", self.store_url(self.plan.store, 3)),
         ];
         let others = self.plan.properties.iter().map(|pair| (*pair).to_owned());
         let rack = self.rack(index).map(|rack| format!("broker.rack=rack-{rack}"));
-        for pair in pairs.into_iter().chain(rack).chain(others) {
+        let own = self.properties.get(&index).into_iter().flatten().cloned();
+        for pair in pairs.into_iter().chain(rack).chain(others).chain(own) {
             settings.add_pair(&pair).expect("a property");
         }
         let (config, _) = BrokerConfig::from_settings(settings).expect("a configuration");

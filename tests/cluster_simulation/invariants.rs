@@ -23,6 +23,8 @@ pub const REPAIRED: &str = "a damaged replica is repaired";
 pub const EPOCHS_OF_RECORDS: &str = "the epoch checkpoint matches the records";
 /// Controller epochs never decrease along the metadata log.
 pub const DEPOSED: &str = "a deposed controller writes nothing";
+/// After a move of the metadata, all brokers use the next store, and have every topic whose creation was acknowledged.
+pub const MOVED: &str = "the next store continues the metadata log";
 /// A broker that was suspended deposes no controller when it resumes.
 pub const STEADY: &str = "a resumed broker deposes no controller";
 /// An isolated broker serves reads no longer than its session, and never while the next leader serves.

@@ -50,6 +50,7 @@ mod share_member;
 mod share_session;
 mod shares;
 mod steps;
+mod store_move;
 mod suspension;
 mod takeover;
 mod tiering;
@@ -66,7 +67,7 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 42] = [
+static SCENARIOS: [Entry; 43] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<predecessor::Predecessor>(),
@@ -96,6 +97,7 @@ static SCENARIOS: [Entry; 42] = [
     Entry::of::<shares::Shares>(),
     Entry::of::<schema_registry::Registry>(),
     Entry::of::<churn::Churn>(),
+    Entry::of::<store_move::StoreMove>(),
     Entry::of::<full_store::FullStore>(),
     Entry::of::<full_disk::FullDisk>(),
     Entry::of::<liveness::Liveness>(),

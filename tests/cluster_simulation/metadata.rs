@@ -4,7 +4,7 @@ use engine::batch::Batch;
 use reactor::sim::seeds::Violation;
 
 use crate::cluster::Cluster;
-use crate::invariants::DEPOSED;
+use crate::invariants::{DEPOSED, MOVED};
 use crate::plan::StoreKind;
 
 /// Offsets are consecutive and controller epochs never decrease, so no deposed controller has written.
@@ -41,6 +41,36 @@ fn in_store(cluster: &Cluster) -> Result<(), Violation> {
         }
         epoch = own;
         next = Some(batch.next_offset().0);
+    }
+    Ok(())
+}
+
+/// After the end of a log, its store has taken only leader changes: no two stores take writes.
+pub fn check_end(cluster: &Cluster) -> Result<(), Violation> {
+    let mut end_epoch = None;
+    for (key, value) in cluster
+        .store
+        .backup()
+        .into_iter()
+        .filter(|(key, _)| key.contains("/log/"))
+    {
+        let Some(batch) = value.get(1..).and_then(|bytes| Batch::only(bytes).ok()) else {
+            continue;
+        };
+        // A log that has returned to this store continues a thousand epochs later.
+        let is_ended = end_epoch.is_some_and(|end| batch.leader_epoch().0 < end + 1_000);
+        if is_ended && !batch.attributes().is_control() {
+            let text = format!("{key} has records behind the end of the log");
+            return Err(Violation {
+                invariant: MOVED,
+                text,
+            });
+        }
+        // Registrations name the feature, but only the end names the config.
+        let name = config::STORE_MOVED.as_bytes();
+        if value.windows(name.len()).any(|bytes| bytes == name) {
+            end_epoch = Some(batch.leader_epoch().0);
+        }
     }
     Ok(())
 }

@@ -38,6 +38,7 @@ const ROUND: &[(&str, u64)] = &[
     ("suspension", 10),
     ("takeover", 10),
     ("restarts", 5),
+    ("store-move", 12),
     ("full-store", 10),
     ("full-disk", 40),
     ("liveness", 20),

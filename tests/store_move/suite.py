@@ -1,0 +1,197 @@
+"""Follows docs/operate/move-the-store.md: a cluster moves between real stores under transactional load, and a single broker grows.
+
+RINGLOG_TEST_PART=cluster,single selects parts.
+"""
+
+import json
+import os
+import re
+import subprocess
+import sys
+import time
+from contextlib import ExitStack
+from pathlib import Path
+
+TESTS = Path(__file__).resolve().parent.parent
+sys.path.append(str(TESTS / "released"))
+
+import data
+import history
+import store as stores
+from application import Application
+from broker import RINGLOG
+from cluster import Cluster
+from manual import Reader, marked_blocks
+from suite import command, wait_until
+
+BLOCKS = marked_blocks((TESTS.parent / "docs/operate/move-the-store.md").read_text())
+RELEASE = TESTS / "released/a2acb65c"
+SECRET = {"ringlog.cluster.secret": "0123456789abcdef0123456789abcdef"}
+# Transactions that must be committed and read in each state of the cluster.
+TRANSACTIONS = 5
+
+
+class Moving(Cluster):
+    """Its brokers get the address in `url`, whichever stores run."""
+
+    url = None
+
+    @property
+    def store_url(self):
+        return self.url
+
+    def quorum_url(self, count=3):
+        return "quorum://" + ",".join(f"{node.id}@{node.host}:{self.quorum_ports[node.id]}" for node in self.nodes[:count])
+
+    def run(self, *words, check=True):
+        return command([RINGLOG, *words, "--bootstrap", self.bootstrap], check=check)
+
+    def ask(self, *words):
+        return json.loads(self.run(*words, "--json")[1])
+
+    def reader(self):
+        addresses = {f"10.0.0.{node.id}:9192": f"{node.host}:{self.quorum_ports[node.id]}" for node in self.nodes}
+        return Reader(self[1].home, BLOCKS, addresses, self.bootstrap)
+
+    def restart(self, node, settings):
+        assert node.stop() == 0, node.tail()
+        node.settings.update(settings)
+        node.start()
+        self.await_in_sync("ledger")
+
+    def await_store(self, kind):
+        def is_used():
+            status = self.ask("cluster", "store")
+            return status["settled"] and [(one["store"], one["fenced"]) for one in status["brokers"]] == [(kind, False)] * 3
+
+        wait_until(is_used, f"all brokers to use {kind}")
+
+    def lasting_state(self):
+        lists = [self.ask(*words) for words in [("user", "list"), ("quota", "list"), ("config", "describe", "--topic", "slow")]]
+        return self.ask("cluster", "info")["cluster_id"], lists
+
+
+class Ledger:
+    """Java's client, which ends at its first error, and checks that it reads each committed record once."""
+
+    def __init__(self, cluster, cleanup):
+        properties = cluster[1].home / "client.properties"
+        properties.touch()
+        source = TESTS / "released/Ledger.java"
+        self.application = cleanup.enter_context(Application(cluster[1].home, "clients-4.4.0", source, properties, cluster.bootstrap))
+        self.application.await_line("open 0")
+
+    def count(self):
+        return sum(line.startswith("read ") for line in self.application.lines())
+
+    def await_transactions(self):
+        enough = self.count() + TRANSACTIONS
+        wait_until(lambda: self.count() >= enough, "further transactions")
+
+    def longest_pause(self, moving):
+        """The longest time without a transaction, until the process `moving` has ended and transactions continue."""
+        longest, count, since = 0, self.count(), time.monotonic()
+        while moving.poll() is None or time.monotonic() - since > 0.05:
+            time.sleep(0.02)
+            longest = max(longest, time.monotonic() - since)
+            assert longest < 60, "transactions have stopped"
+            if self.count() > count:
+                count, since = self.count(), time.monotonic()
+        return longest
+
+
+def move(t, cluster, ledger, to, with_kill=False):
+    kind = to.split(":")[0]
+    for node in cluster.nodes:
+        if node.id == 2:
+            code, _, err = cluster.run("cluster", "move-store", check=False)
+            assert code == 1 and f"broker 2 lacks ringlog.store.next={to}" in err and "broker 3 lacks" in err, err
+        cluster.restart(node, {"ringlog.store.next": to, **SECRET})
+    ledger.await_transactions()
+    controller = cluster[cluster.controller()]
+    ends = controller.output().count("the metadata log has ended")
+    words = [RINGLOG, "cluster", "move-store", "--bootstrap", cluster.bootstrap]
+    with subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL) as moving:
+        if with_kill:
+            while controller.output().count("the metadata log has ended") == ends:
+                assert not moving.poll(), "the command has failed"
+            controller.kill()
+        t.note(f"to {kind}: transactions paused for {ledger.longest_pause(moving):.1f} s")
+    if with_kill:
+        controller.start()
+        cluster.run("cluster", "move-store")
+    assert with_kill or moving.returncode == 0
+    cluster.await_store(kind)
+    cluster.url = to
+    ledger.await_transactions()
+
+
+def of_cluster(t, cleanup):
+    zookeeper, etcd = (stores.make(kind, 1, "127.0.0.1") for kind in ["zookeeper", "etcd"])
+    for store in zookeeper, etcd:
+        cleanup.callback(store.remove)
+        store.start()
+    cluster = Moving("quorum", settings={"min.insync.replicas": "2", "transaction.state.log.num.partitions": "3"})
+    cluster.url = zookeeper.url
+    t.keep(*cluster.nodes)
+    cleanup.enter_context(cluster)
+    cluster.create_topic("ledger", 3)
+    cluster.create_topic("slow", 1, **{"retention.ms": "123456789"})
+    cluster.run("quota", "set", "--user", "reader", "consumer_byte_rate=12345678")
+    command(["sh", "-c", f"echo correct-horse | {RINGLOG} user create reader --password-stdin --bootstrap {cluster.bootstrap}"])
+    before, ledger = cluster.lasting_state(), Ledger(cluster, cleanup)
+    with t.case("ZooKeeper to a quorum under transactions"):
+        move(t, cluster, ledger, cluster.quorum_url())
+        assert len(cluster.ask("cluster", "quorum")) == 3
+    with t.case("the quorum to etcd, with kill -9 of the controller when the log has ended"):
+        move(t, cluster, ledger, etcd.url, with_kill=True)
+    with t.case("etcd back to ZooKeeper, which still has the first log"):
+        move(t, cluster, ledger, zookeeper.url)
+        assert "it has moved from etcd" in cluster.run("cluster", "move-store")[1]
+    with t.case("a broker with the old setting stops with the remedy, and one with the final setting starts"):
+        node = cluster[3]
+        assert node.stop() == 0
+        del node.settings["ringlog.store.next"], node.settings["ringlog.cluster.secret"]
+        code, _, err = command(node.ringlog_command(store=etcd.url), check=False)
+        assert code != 0 and re.search("store is zookeeper, but ringlog.store is etcd.*ringlog.store.next", err), err
+        node.start()
+        cluster.await_in_sync("ledger")
+    with t.case("the cluster id, users, quotas and configs have stayed, and a transaction has lasted through all moves"):
+        assert cluster.lasting_state() == before
+        ledger.application.resume()
+        ledger.application.await_line("open 1")
+        ledger.application.close()
+        cluster.await_in_sync("ledger", "slow")
+        assert cluster.stop_all() == [0, 0, 0]
+        findings = history.compare_replicas("ledger", [node.data_dir for node in cluster.nodes])
+        assert not findings, findings
+
+
+def of_single_broker(t, cleanup):
+    cluster = Moving("quorum", settings={**data.SETTINGS, "default.replication.factor": "1"})
+    t.keep(*cluster.nodes)
+    cleanup.callback(cluster.remove)
+    first, reader = cluster[1], cluster.reader()
+    with t.case("a single broker of 0.5.0 grows to three by the manual, which then lose the first"):
+        data.unpack(RELEASE, first.home)
+        (first.home / "stopped").rename(first.data_dir)
+        cluster.url = "embedded"
+        first.settings["ringlog.store.next"] = cluster.quorum_url(1)
+        first.start()
+        assert "it has moved from embedded" in reader.paste("move")
+        cluster.url = cluster.quorum_url()
+        cluster.start_all()
+        reader.paste("grow")
+        wait_until(lambda: cluster.ask("topic", "describe", "--under-replicated-partitions") == [], "all replicas to be in sync")
+        first.kill()
+        wait_until(lambda: cluster.brokers() == {2, 3}, "the first broker to be fenced")
+        cluster.run("topic", "create", "later", "--replication-factor", "2")
+        assert data.found(cluster[2]) == data.expected(RELEASE, "one")
+        reader.assert_all_pasted()
+
+
+def run(t):
+    parts = {"cluster": of_cluster, "single": of_single_broker}
+    for name in os.environ.get("RINGLOG_TEST_PART", ",".join(parts)).split(","):
+        with ExitStack() as cleanup:
+            parts[name](t, cleanup)
