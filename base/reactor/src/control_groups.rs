@@ -2,12 +2,16 @@
 //!
 //! `/proc/self/cgroup` names the group, `/proc/self/mountinfo` its directory.
 
+use std::fs::File;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use crate::sync::lock;
 
 const MEMBERSHIP: &str = "/proc/self/cgroup";
+/// Most reports of the kernel fit into a page.
+const REPORT_BYTES: usize = 4096;
 
 /// Each list has a group and its parents.
 #[derive(Debug)]
@@ -46,7 +50,15 @@ impl ControlGroups {
 
 /// The text of a file, or `None` if it does not exist.
 pub(crate) fn read_text(path: &Path) -> Option<String> {
-    std::fs::read_to_string(path).ok()
+    read_report(path).ok()
+}
+
+/// Reads a file of `/proc` or `/sys`. These state no size, so `fs::read_to_string` would ask for it in vain, and then read in steps from
+/// 32 bytes on.
+pub(crate) fn read_report(path: &Path) -> io::Result<String> {
+    let mut text = String::with_capacity(REPORT_BYTES);
+    File::open(path)?.take(u64::MAX).read_to_string(&mut text)?;
+    Ok(text)
 }
 
 /// The directories of the process's group and its parents, as far as they are visible. `controller` selects a hierarchy

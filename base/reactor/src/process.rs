@@ -6,6 +6,8 @@ use std::io;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use crate::control_groups::read_report;
+
 /// Exported as `process_*`, the metrics that all Prometheus clients use.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ProcessUsage {
@@ -20,8 +22,11 @@ pub struct ProcessUsage {
 }
 
 /// Reads `/proc`. Call it in [`crate::background`]: a kernel before 6.2 has to list thousands of open files, which can
-/// take milliseconds.
+/// take milliseconds. Fails on the simulated machine, because the real figures would make two runs of one seed differ.
 pub fn process_usage() -> io::Result<ProcessUsage> {
+    if crate::core::is_simulated() {
+        return Err(crate::driver::sim_only("a simulated process has no resource usage"));
+    }
     let (virtual_bytes, resident_bytes) = memory()?;
     Ok(ProcessUsage {
         cpu: cpu_time()?,
@@ -81,7 +86,7 @@ fn cpu_time() -> io::Result<Duration> {
 
 /// Virtual and resident bytes.
 fn memory() -> io::Result<(u64, u64)> {
-    let text = std::fs::read_to_string("/proc/self/statm")?;
+    let text = read_report("/proc/self/statm".as_ref())?;
     let mut pages = text.split_ascii_whitespace().map(str::parse::<u64>);
     match (pages.next(), pages.next()) {
         (Some(Ok(all)), Some(Ok(resident))) => {

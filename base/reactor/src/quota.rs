@@ -73,13 +73,11 @@ fn free_in_groups(groups: &ControlGroups, read: impl Fn(&Path) -> Option<String>
         let total = bytes_of(&read(&dir.join(limit))?)?;
         let used = bytes_of(&read(&dir.join(used))?)?;
         let stat = read(&dir.join("memory.stat"))?;
-        let bytes = |name: &str| -> u64 {
-            let value = stat
-                .lines()
-                .find_map(|line| line.strip_prefix(name)?.trim().parse().ok());
-            value.unwrap_or(0)
+        let of_line = |line: &str| {
+            let bytes = |name| line.strip_prefix(name)?.trim().parse::<u64>().ok();
+            bytes(inactive).or_else(|| Some(bytes(active)? / 2))
         };
-        let cached = bytes(inactive) + bytes(active) / 2;
+        let cached = stat.lines().filter_map(of_line).take(2).sum();
         let available = total.saturating_sub(used.saturating_sub(cached));
         Some(FreeMemory { total, available })
     };

@@ -11,10 +11,6 @@ const TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Returns no metrics if the kernel does not provide them.
 pub async fn collect() -> Snapshot {
-    // The figures of the real process would make two runs of one seed differ.
-    if reactor::current().is_some_and(|current| current.backend == reactor::Backend::Sim) {
-        return Snapshot::default();
-    }
     match reactor::timeout(TIMEOUT, reactor::background(reactor::process_usage)).await {
         Ok(Ok(usage)) => metrics(&usage),
         Ok(Err(error)) => unknown(error),
