@@ -21,7 +21,7 @@ use crate::reread::Reread;
 use crate::slab::{Key, Slab};
 use crate::sync::Budget;
 use crate::task::Header;
-use crate::timers::Timers;
+use crate::timer_heap::TimerHeap;
 use crate::turn::TurnBudget;
 
 pub(crate) type BoxedTask = Pin<Box<dyn Future<Output = ()>>>;
@@ -42,7 +42,7 @@ pub(crate) struct Core {
     pub(crate) name: String,
     pub(crate) remote: Arc<Remote>,
     pub(crate) driver: Driver,
-    pub(crate) timers: RefCell<Timers>,
+    pub(crate) timers: RefCell<TimerHeap>,
     pub(crate) turn: TurnBudget,
     pub(crate) counters: Counters,
     pub(crate) cold: Budget,
@@ -144,7 +144,7 @@ impl Core {
             name,
             remote,
             driver,
-            timers: RefCell::new(Timers::new()),
+            timers: RefCell::new(TimerHeap::new()),
             turn: TurnBudget::new(),
             counters: Counters::default(),
             cold,

@@ -137,7 +137,7 @@ pub(super) fn until<T>(
     // Boxed, because the check contains many futures.
     let future = Box::pin(future);
     async move {
-        reactor::timeout(deadline.saturating_since(reactor::now()), future)
+        reactor::timeout_at(deadline, future)
             .await
             .ok()
     }

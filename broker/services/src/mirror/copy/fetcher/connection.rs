@@ -137,7 +137,7 @@ impl Connection<'_> {
         let (fetcher, deadline) = (self.fetcher, reactor::now() + BUSY_WAIT);
         while fetcher.busy_count.get() > 0 && !fetcher.has_backlog() && reactor::now() < deadline {
             let _woken_or_late =
-                reactor::timeout(deadline.saturating_since(reactor::now()), fetcher.wake.notified()).await;
+                reactor::timeout_at(deadline, fetcher.wake.notified()).await;
         }
         if !fetcher.has_backlog() {
             reactor::sleep_until(self.sent_at + FETCH_EVERY).await;
