@@ -87,23 +87,19 @@ pub(super) async fn await_all(
         && fetcher.may_delay_producers()
         && fetcher.partition_count() > 1;
     let bytes = commits.iter().map(|(commit, _)| commit.size.bytes).sum();
-    // Side by side, because a commit that is awaited after a slower one would not show its time.
-    let mut directories = Vec::new();
+    let (began, mut directories) = (reactor::now(), Vec::new());
     while let Some(dir) = commits.first().map(|(commit, _)| commit.partition.dir()) {
-        let of_dir = commits.extract_if(.., |(commit, _)| commit.partition.dir() == dir);
-        let response = ResponsePart {
-            began: reactor::now(),
-            dir,
-            bytes,
-        };
-        directories.push(await_directory(
-            shard,
-            fetcher,
-            of_dir.collect(),
-            response,
-            may_be_late,
-        ));
+        let response = ResponsePart { began, dir, bytes };
+        let is_elsewhere = |(commit, _): &mut Begun<_>| commit.partition.dir() != dir;
+        let others = commits.extract_if(.., is_elsewhere).collect();
+        let of_dir = std::mem::replace(&mut commits, others);
+        let awaited = await_directory(shard, fetcher, of_dir, response, may_be_late);
+        if commits.is_empty() && directories.is_empty() {
+            return awaited.await;
+        }
+        directories.push(awaited);
     }
+    // Side by side, because a commit that is awaited after a slower one would not show its time.
     reactor::join_all(directories).await;
 }
 
@@ -121,7 +117,7 @@ async fn await_directory(
         if result.is_none() {
             result = if may_be_late {
                 let deadline = began + times.borrow().late_after(dir);
-                reactor::timeout(deadline.saturating_since(reactor::now()), end)
+                reactor::timeout_at(deadline, end)
                     .await
                     .ok()
             } else {
