@@ -31,6 +31,9 @@ use crate::append_failure::AppendFailure;
 use crate::clock::{MonotonicMs, Now};
 use crate::codec::RecordError;
 
+/// How long loaded offsets and progress wait for an unknown topic. The metadata of this broker may be behind. A guess: many broker sessions.
+pub(crate) const UNKNOWN_TOPIC_TIMEOUT_MS: i64 = 3_600_000;
+
 /// Size of the largest batch that a host accepts, unless `max.message.bytes` is larger. A decision is one batch, so that a crash
 /// leaves all or none of it, and a single record can list all topics or all members of a group. This holds a subscription to
 /// 100,000 topics with its assignment. Followers, loads and compaction of all releases take four times as much.

@@ -116,6 +116,7 @@ impl Coordinator for GroupCoordinator {
         for group in self.modern.values() {
             upkeep::start_missing_timers(&group.state, &mut self.out);
         }
+        self.stale_offsets.loaded(&self.offsets, &mut self.out, image);
     }
 
     fn handle(&mut self, now: Now, event: Event<Request>) {
@@ -161,7 +162,7 @@ impl Coordinator for GroupCoordinator {
         if self.phase == Phase::Active {
             self.run_timers();
             expiry::sweep_if_due(self);
-            self.stale_offsets.repeat_if_due(&mut self.out);
+            self.stale_offsets.run_if_due(&self.offsets, &mut self.out, &self.cluster.image);
             self.append_decided();
         }
     }
@@ -173,6 +174,9 @@ impl Coordinator for GroupCoordinator {
             for topic in delta.topics_deleted.values() {
                 self.stale_offsets
                     .delete(&self.offsets, &mut self.out, &topic.name);
+            }
+            if delta.topics.values().any(|topic| topic.created) {
+                self.stale_offsets.check_unknown(&self.offsets, &mut self.out, image);
             }
         }
     }

@@ -14,13 +14,11 @@ use super::state::{Progress, Request, Response, ShareKey};
 use crate::phase::Phase;
 use crate::planted::{self, Bug};
 use crate::timers::Timers;
-use crate::{Action, Coordinator, Event, MonotonicMs, Now, RecordError, Ticket, Token, TransactionResult};
+use crate::{UNKNOWN_TOPIC_TIMEOUT_MS, Action, Coordinator, Event, MonotonicMs, Now, RecordError, Ticket, Token, TransactionResult};
 
 /// Pause before the progress on a deleted topic is deleted again, in case an append has failed. A guess.
 const REPEAT_PAUSE_MS: i64 = 5_000;
 
-/// How long loaded progress waits for an unknown topic. The metadata of this broker may be behind. A guess: many broker sessions.
-const UNKNOWN_TOPIC_TIMEOUT_MS: i64 = 3_600_000;
 
 #[derive(Default)]
 struct Entry {

@@ -1,3 +1,4 @@
+use super::consumers::topic_id;
 use super::host::{Commits, commit_topics};
 use super::*;
 use crate::group::record::Record;
@@ -251,6 +252,71 @@ fn offsets_of_deleted_topics_are_deleted() {
     assert!(host.fetch_topics(None, false).topics.is_empty());
     host.restart();
     assert!(host.fetch_topics(None, false).topics.is_empty());
+}
+
+/// A host with the offset 9 for the topic "orders" with this id, which its metadata lacks.
+fn host_with_offset_of(topic_id: Uuid) -> TestHost {
+    let mut host = TestHost::new();
+    let mut request = host.commit_request("", -1, 9);
+    request.topics[0].topic_id = topic_id;
+    host.ask(Request::OffsetCommit(request));
+    host
+}
+
+/// Breaks in production: the coordinator moves while a topic is deleted, and consumers skip the first records of the next one with its name.
+#[test]
+fn a_new_coordinator_deletes_the_offsets_of_deleted_topics() {
+    let creation = |host: &mut TestHost| host.create_topic("orders", 1);
+    let timeout = |host: &mut TestHost| host.advance(UNKNOWN_TOPIC_TIMEOUT_MS as u64);
+    let stories: [&[fn(&mut TestHost)]; 3] = [
+        &[creation, TestHost::restart],
+        &[TestHost::restart, creation],
+        &[TestHost::restart, timeout],
+    ];
+    for story in stories {
+        let mut host = host_with_offset_of(Uuid::from_u128(1));
+        for step in story {
+            assert_eq!(host.fetched(), 9);
+            step(&mut host);
+        }
+        assert_eq!(host.fetched(), -1);
+        let (.., records) = host.log.last().expect("an append");
+        assert!(records.iter().all(|record| record.value.is_none()));
+    }
+}
+
+/// Breaks in production: a broker whose metadata is behind deletes the offsets of a new topic.
+#[test]
+fn offsets_wait_for_metadata_that_is_behind() {
+    let mut host = host_with_offset_of(topic_id("orders"));
+    host.restart();
+    host.create_topic("other", 1);
+    host.create_topic("orders", 1);
+    host.advance(UNKNOWN_TOPIC_TIMEOUT_MS as u64);
+    assert_eq!(host.fetched(), 9);
+}
+
+/// Breaks in production: a commit for a new topic is acknowledged, and the tombstone for the former topic of that name deletes it.
+#[test]
+fn a_newer_offset_outlasts_that_of_a_deleted_topic() {
+    for is_transactional in [false, true] {
+        let mut host = host_with_offset_of(Uuid::from_u128(1));
+        host.restart();
+        host.commits = Commits::Later;
+        if is_transactional {
+            host.commit_in_transaction(7, -1, 5);
+            host.commit();
+        } else {
+            host.commit_offset("", -1, 5);
+        }
+        host.create_topic("orders", 1);
+        host.commit();
+        host.handle(Event::TransactionEnded {
+            producer_id: ProducerId(7),
+            result: TransactionResult::Commit,
+        });
+        assert_eq!(host.fetched(), 5);
+    }
 }
 
 /// Records from an older coordinator or from Kafka must not stop the load.
