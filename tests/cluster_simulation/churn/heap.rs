@@ -60,10 +60,10 @@ fn own_frames(stack: &str) -> String {
     own.take(FRAMES_MAX).collect::<Vec<_>>().join("\n    ")
 }
 
-/// A buffer for direct I/O counts as 2 KiB. One more in its pool then passes, and one more in each wave does not.
+/// A buffer for direct I/O counts as 512 bytes. One more in its pool then passes, and one more in each wave does not.
 fn weight(bytes: usize, align: usize) -> isize {
     match align {
-        reactor::BLOCK_BYTES => 2 << 10,
+        reactor::BLOCK_BYTES => 512,
         _ => bytes as isize,
     }
 }

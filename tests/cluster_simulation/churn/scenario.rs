@@ -1,13 +1,16 @@
 //! Waves of applications use a cluster. Once everything of a wave has expired, the brokers have no more memory than after earlier waves.
 //!
-//! Retention times of days are set to a minute or less, so a wave stands for a week.
+//! Retention times of days are set to a minute or less, so a wave stands for a week. Seed 2 closes no segment and writes no snapshot of the
+//! metadata, and so shows what is kept until then. It leaves out the indexes, which do grow with an open segment.
 //!
 //! The memory is measured after n, 2n and 4n waves. A leak shows in both intervals, even in a table that grows by doubling. A pool
 //! that reaches a new peak shows in one. The trace of `SEED=n` is on the same heap, so replay a seed with `FIRST_SEED=n SEEDS=1`.
 
+use std::cell::Cell;
+use std::rc::Rc;
 use std::time::Duration;
 
-use reactor::sim::HostId;
+use reactor::sim::ProcessId;
 use reactor::sim::seeds::Violation;
 
 use super::application::Application;
@@ -22,12 +25,6 @@ const PROPERTIES: &[&str] = &[
     "group.consumer.min.session.timeout.ms=10000",
     "group.consumer.session.timeout.ms=10000",
     "group.initial.rebalance.delay.ms=0",
-    "log.cleaner.delete.retention.ms=10000",
-    "log.retention.check.interval.ms=10000",
-    "log.retention.ms=30000",
-    "log.roll.ms=30000",
-    "log.segment.delete.delay.ms=1000",
-    "metadata.log.max.record.bytes.between.snapshots=8192",
     "offsets.retention.check.interval.ms=5000",
     "offsets.retention.minutes=1",
     "offsets.topic.num.partitions=2",
@@ -38,13 +35,22 @@ const PROPERTIES: &[&str] = &[
     "transaction.state.log.num.partitions=2",
     "transactional.id.expiration.ms=30000",
 ];
+const SHORT_SEGMENTS: &[&str] = &[
+    "log.cleaner.delete.retention.ms=10000",
+    "log.retention.check.interval.ms=10000",
+    "log.retention.ms=30000",
+    "log.roll.ms=30000",
+    "log.segment.delete.delay.ms=1000",
+    "metadata.log.max.record.bytes.between.snapshots=8192",
+];
+const OPEN_SEGMENTS: &[&str] = &["log.index.interval.bytes=1000000000"];
 /// A member's session, the retention of its offsets, and the checks that follow.
 const EXPIRY: Duration = Duration::from_secs(90);
 /// A broker keeps its rates for this time, and grows until then.
 const METRICS_HISTORY: Duration = Duration::from_secs(15 * 60);
 const APPLICATIONS_PER_WAVE: usize = 20;
-/// A hundred bytes for each application. The simulator itself keeps 300 bytes of each wave, and pools vary by some KiB.
-const BYTES_PER_WAVE_AND_BROKER_MAX: usize = 2000;
+/// Pools and tables that reach a new peak need this much. The indexes of open segments would take twice as much.
+const BYTES_PER_APPLICATION_AND_BROKER_MAX: usize = 20;
 
 pub struct Churn;
 
@@ -58,18 +64,19 @@ impl Scenario for Churn {
             0 => (StoreKind::Embedded, 1),
             _ => (StoreKind::Quorum, 3),
         };
+        let segments = if seed % 4 == 2 { OPEN_SEGMENTS } else { SHORT_SEGMENTS };
         Plan {
             store,
             shards: 2,
             min_insync: 1,
-            properties: PROPERTIES,
+            properties: [PROPERTIES, segments].concat().leak(),
             ..Plan::quiet(brokers, 1)
         }
     }
 
     fn live(seed: u64, cluster: &mut Cluster) -> Result<(), Violation> {
         steps::make_topic(cluster)?;
-        let host = cluster.world.add_host("applications");
+        let waves = Waves::start(cluster);
         steps::step(cluster, METRICS_HISTORY)?;
         // The gate runs the first seed, and a wave costs eight times as much on three brokers.
         let least = if seed == 0 || cluster.brokers.len() > 1 {
@@ -78,15 +85,16 @@ impl Scenario for Churn {
             12
         };
         let mut bytes = Vec::with_capacity(4 * least);
-        for wave in 0..4 * least {
-            bytes.push(run_wave(cluster, host, wave)?);
+        for _ in 0..4 * least {
+            bytes.push(waves.run_next(cluster)?);
         }
-        if std::env::var_os("STACKS").is_some() {
+        if let Some(count) = std::env::var("STACKS").ok().and_then(|count| count.parse().ok()) {
             println!("bytes after each wave: {bytes:?}");
-            heap::print_stacks(|| run_wave(cluster, host, 4 * least))?;
+            heap::print_stacks(|| (0usize..count).try_for_each(|_| waves.run_next(cluster).map(drop)))?;
         }
+        cluster.world.kill(waves.process);
         let grows_after = |waves: usize| {
-            let growth_max = waves * cluster.brokers.len() * BYTES_PER_WAVE_AND_BROKER_MAX;
+            let growth_max = waves * APPLICATIONS_PER_WAVE * cluster.brokers.len() * BYTES_PER_APPLICATION_AND_BROKER_MAX;
             bytes[2 * waves - 1] - bytes[waves - 1] > growth_max as i64
         };
         match grows_after(least) && grows_after(2 * least) {
@@ -101,19 +109,39 @@ impl Scenario for Churn {
     }
 }
 
-/// Returns the memory of all brokers after the wave has expired.
-fn run_wave(cluster: &mut Cluster, host: HostId, wave: usize) -> Result<i64, Violation> {
-    let brokers = cluster.addresses();
-    let process = cluster.world.start(host, "applications", async move {
-        for number in 0..APPLICATIONS_PER_WAVE {
-            Application::run(wave * APPLICATIONS_PER_WAVE + number, &brokers).await;
-        }
-    });
-    while cluster.world.is_running(process) {
-        steps::step(cluster, Duration::from_secs(1))?;
+/// One process runs all applications, because the simulator keeps some memory for each process that has ended.
+struct Waves {
+    process: ProcessId,
+    /// The applications that the current wave still lacks.
+    left: Rc<Cell<usize>>,
+}
+
+impl Waves {
+    fn start(cluster: &mut Cluster) -> Waves {
+        let (host, brokers) = (cluster.world.add_host("applications"), cluster.addresses());
+        let left = Rc::new(Cell::new(0));
+        let wanted = left.clone();
+        let process = cluster.world.start(host, "applications", async move {
+            for number in 0.. {
+                while wanted.get() == 0 {
+                    reactor::sleep(Duration::from_secs(1)).await;
+                }
+                Application::run(number, &brokers).await;
+                wanted.update(|count| count - 1);
+            }
+        });
+        Waves { process, left }
     }
-    steps::step(cluster, EXPIRY)?;
-    Ok(bytes_without_disks(cluster))
+
+    /// Returns the memory of all brokers after the wave has expired.
+    fn run_next(&self, cluster: &mut Cluster) -> Result<i64, Violation> {
+        self.left.set(APPLICATIONS_PER_WAVE);
+        while self.left.get() > 0 && cluster.world.is_running(self.process) {
+            steps::step(cluster, Duration::from_secs(1))?;
+        }
+        steps::step(cluster, EXPIRY)?;
+        Ok(bytes_without_disks(cluster))
+    }
 }
 
 /// The simulated disks are on the same heap. A copy shows how much of it they take.
