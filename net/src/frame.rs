@@ -31,6 +31,7 @@ pub fn next_frame(received: &mut BytesMut, bytes_max: usize) -> Result<Option<By
 }
 
 /// The number of missing bytes of the next frame, if its length has arrived.
+#[inline]
 pub fn missing_bytes(received: &BytesMut, bytes_max: usize) -> Result<Option<usize>, FrameError> {
     Ok(announced(received, bytes_max)?.map(|size| (size + 4).saturating_sub(received.len())))
 }
@@ -106,6 +107,9 @@ pub(crate) fn set_frame_length(frame: &mut BytesMut, length: usize) {
 /// Inserts chunks into `head` at ascending positions, and sets the frame's length. `head` stays one allocation; its
 /// parts are slices of it.
 pub(crate) fn interleave(mut head: BytesMut, cuts: Vec<(usize, Vec<SendChunk>)>) -> Vec<SendChunk> {
+    if cuts.is_empty() {
+        return vec![SendChunk::Bytes(finish_frame(head))];
+    }
     let record_bytes: usize = cuts
         .iter()
         .flat_map(|(_, pieces)| pieces)

@@ -79,6 +79,7 @@ pub fn fill_with_random(bytes: &mut [u8]) {
 
 /// CLOCK_MONOTONIC would omit the time for which the machine is suspended. A session would outlive its end, and the time of day would
 /// seem to have jumped.
+#[inline]
 pub(crate) fn os_now() -> Instant {
     let (secs, nanos) = os_clock(libc::CLOCK_BOOTTIME);
     Instant(secs as u64 * 1_000_000_000 + nanos as u64) // it overflows 584 years after the boot

@@ -165,6 +165,7 @@ impl<'a> Reader<'a> {
         Ok(taken)
     }
 
+    #[inline]
     fn array<const N: usize>(&mut self) -> Result<[u8; N]> {
         let at = self.at;
         let left = self.remaining();
@@ -212,6 +213,16 @@ impl<'a> Reader<'a> {
     /// An unsigned varint of at most 32 bits.
     #[inline]
     pub fn unsigned_varint(&mut self) -> Result<u32> {
+        match self.bytes.get(self.at) {
+            Some(&byte @ ..0x80) => {
+                self.at += 1;
+                Ok(byte.into())
+            }
+            _ => self.long_varint(),
+        }
+    }
+
+    fn long_varint(&mut self) -> Result<u32> {
         let at = self.at;
         let value = self.varint_bits(at, 5)?;
         u32::try_from(value).map_err(|_| WireError::VarintTooLong { at })
@@ -264,6 +275,9 @@ impl<'a> Reader<'a> {
     pub fn string(&mut self) -> Result<StrBytes> {
         let at = self.at;
         let length = self.string_length()?.ok_or(WireError::UnexpectedNull { at })?;
+        if length == 0 {
+            return Ok(StrBytes::new());
+        }
         let at = self.at;
         let text = self.text(length)?;
         StrBytes::from_utf8(self.owned(text)).map_err(|_| WireError::NotUtf8 { at })
@@ -447,14 +461,21 @@ impl<'a> Reader<'a> {
     /// Ends a struct without known tagged fields. Those of newer peers are skipped.
     #[inline]
     pub fn end_struct(&mut self) -> Result<()> {
-        if !self.encoding.is_flexible() {
-            return Ok(());
-        }
-        if self.bytes.get(self.at) == Some(&0) {
-            self.at += 1;
+        if self.skip_empty_tags() {
             return Ok(());
         }
         self.unknown_tags(None)
+    }
+
+    /// Ends a struct and returns true if no tagged field follows, as in most structs.
+    #[inline]
+    fn skip_empty_tags(&mut self) -> bool {
+        if !self.encoding.is_flexible() {
+            return true;
+        }
+        let is_empty = self.bytes.get(self.at) == Some(&0);
+        self.at += usize::from(is_empty);
+        is_empty
     }
 
     /// Ends a declared struct without known tagged fields.
@@ -472,7 +493,11 @@ impl<'a> Reader<'a> {
     }
 
     /// Ends a struct with known tagged fields. `field` decodes the value of a known tag, and must consume all its bytes.
+    #[inline]
     pub fn tagged_fields(&mut self, field: impl FnMut(u32, &mut Self) -> Result<Tag>) -> Result<()> {
+        if self.skip_empty_tags() {
+            return Ok(());
+        }
         self.tags(None, field)
     }
 

@@ -64,6 +64,7 @@ impl<B: Output> Writer<B> {
         self.out
     }
 
+    #[inline]
     pub fn i8(&mut self, value: i8) {
         self.raw(&value.to_be_bytes());
     }
@@ -72,14 +73,17 @@ impl<B: Output> Writer<B> {
         self.raw(&[u8::from(value)]);
     }
 
+    #[inline]
     pub fn i16(&mut self, value: i16) {
         self.raw(&value.to_be_bytes());
     }
 
+    #[inline]
     pub fn i32(&mut self, value: i32) {
         self.raw(&value.to_be_bytes());
     }
 
+    #[inline]
     pub fn i64(&mut self, value: i64) {
         self.raw(&value.to_be_bytes());
     }
@@ -145,6 +149,7 @@ impl<B: Output> Writer<B> {
     }
 
     /// The length of bytes or records, which the caller writes, or the count of an array.
+    #[inline]
     pub fn length(&mut self, length: Option<usize>) {
         match self.encoding {
             Encoding::Classic => self.i32(length.map_or(-1, |length| length as i32)),
@@ -167,6 +172,7 @@ impl<B: Output> Writer<B> {
     }
 
     /// Ends a struct without tagged fields.
+    #[inline]
     pub fn end_struct(&mut self) {
         if self.encoding.is_flexible() {
             self.raw(&[0]);

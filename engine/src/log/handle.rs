@@ -257,16 +257,19 @@ impl Log {
     }
 
     /// The start of the whole log. The disk may begin later, see [`Log::local_start_offset`].
+    #[inline]
     pub fn start_offset(&self) -> Offset {
         self.inner.state.borrow().log_start
     }
 
     /// Offset of the next record.
+    #[inline]
     pub fn end_offset(&self) -> Offset {
         self.inner.state.borrow().end_offset
     }
 
     /// Everything below is as durable as the topic asks for, and may be acknowledged and read.
+    #[inline]
     pub fn committed_offset(&self) -> Offset {
         self.inner.state.borrow().flush.committed()
     }
@@ -276,6 +279,7 @@ impl Log {
         self.inner.state.borrow().flush.recovery_point()
     }
 
+    #[inline]
     pub fn high_watermark(&self) -> Offset {
         self.inner.state.borrow().high_watermark
     }

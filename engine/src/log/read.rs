@@ -37,7 +37,7 @@ pub struct ReadSlice {
 }
 
 impl ReadSlice {
-    fn empty(from: Offset) -> ReadSlice {
+    pub(super) fn empty(from: Offset) -> ReadSlice {
         ReadSlice {
             pieces: Vec::new(),
             bytes: 0,
@@ -226,11 +226,7 @@ impl State {
     fn slice_of_tail(&self, span: &Span) -> Option<ReadSlice> {
         let tail = self.active.tail.slice(span)?;
         self.count_read(tail.bytes, true);
-        Some(ReadSlice {
-            pieces: tail.pieces.into_iter().map(SendChunk::Bytes).collect(),
-            bytes: tail.bytes,
-            next_offset: tail.next_offset,
-        })
+        Some(tail)
     }
 
     /// Continues a slice that ends with the file, as far as the span allows. Otherwise a fetch would end before the high
@@ -242,11 +238,10 @@ impl State {
             below: span.below,
             at_least_one: false,
         };
-        let Some(tail) = self.active.tail.slice(&rest) else {
+        let Some(tail) = self.slice_of_tail(&rest) else {
             return;
         };
-        self.count_read(tail.bytes, true);
-        slice.pieces.extend(tail.pieces.into_iter().map(SendChunk::Bytes));
+        slice.pieces.extend(tail.pieces);
         slice.bytes += tail.bytes;
         slice.next_offset = tail.next_offset;
     }

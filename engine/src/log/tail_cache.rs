@@ -8,8 +8,9 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
+use reactor::SendChunk;
 
-use super::read::Span;
+use super::read::{ReadSlice, Span};
 use super::record_cache::Kept;
 use super::segment_write::{CachedPiece, Written};
 use crate::planted::{self, Bug};
@@ -112,14 +113,6 @@ fn free_some(batches: &mut impl Iterator<Item = Held>) -> bool {
         bytes += batch.bytes.len();
         index >= FREED_PER_TURN || bytes >= FREED_BYTES_PER_TURN
     })
-}
-
-/// Batches for a reader.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct TailSlice {
-    pub(crate) pieces: Vec<Bytes>,
-    pub(crate) bytes: u32,
-    pub(crate) next_offset: Offset,
 }
 
 /// Batches in one answer from memory: as many as one gathered send takes. A reader that wants more must ask again.
@@ -429,16 +422,12 @@ impl TailCache {
     }
 
     /// Whole batches for a reader. `None` if `from` is before the first batch of the cache.
-    pub(crate) fn slice(&self, span: &Span) -> Option<TailSlice> {
+    pub(crate) fn slice(&self, span: &Span) -> Option<ReadSlice> {
         let from = span.from;
         if from < self.first_offset()? {
             return None;
         }
-        let mut slice = TailSlice {
-            pieces: Vec::new(),
-            bytes: 0,
-            next_offset: from,
-        };
+        let mut slice = ReadSlice::empty(from);
         let is_before = |batch: &Held| batch.next_offset <= from;
         let segment = self
             .closed
@@ -456,7 +445,7 @@ impl TailCache {
             }
             slice.bytes = slice.bytes.saturating_add(size);
             slice.next_offset = batch.next_offset;
-            slice.pieces.push(batch.bytes.clone());
+            slice.pieces.push(SendChunk::Bytes(batch.bytes.clone()));
         }
         Some(slice)
     }
@@ -496,7 +485,7 @@ mod tests {
     fn a_reader_gets_whole_batches_below_its_bound() {
         // If a batch reaches beyond the high watermark, some of its records may still be truncated.
         let tail = tail(4);
-        assert_eq!(tail.slice(&span(Offset(99), 100, Offset(120), true)), None);
+        assert!(tail.slice(&span(Offset(99), 100, Offset(120), true)).is_none());
         let all = tail.slice(&span(Offset(100), 100, Offset(120), true)).unwrap();
         assert_eq!(
             (all.bytes, all.next_offset, all.pieces.len()),
@@ -560,7 +549,7 @@ mod tests {
         tail.note_written(20);
         assert_eq!(tail.first_unwritten_offset(), Some(Offset(110)));
         tail.clear_written();
-        assert_eq!(tail.slice(&span(Offset(109), 100, Offset(120), true)), None);
+        assert!(tail.slice(&span(Offset(109), 100, Offset(120), true)).is_none());
         assert_eq!(
             tail.slice(&span(Offset(110), 100, Offset(120), true))
                 .unwrap()
@@ -570,7 +559,7 @@ mod tests {
         tail.note_written(20);
         assert_eq!((tail.unwritten_bytes(), tail.first_unwritten_offset()), (0, None));
         tail.clear_written();
-        assert_eq!(tail.slice(&span(Offset(120), 100, Offset(120), true)), None);
+        assert!(tail.slice(&span(Offset(120), 100, Offset(120), true)).is_none());
         assert_eq!(tail.written(), 1040);
     }
 }

@@ -3,7 +3,6 @@
 //! A connection has three tasks: one receives, one sends, one watches the deadlines. Each handler gets its own.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
 use std::future::{Future, poll_fn};
 use std::io;
 use std::pin::{Pin, pin};
@@ -86,7 +85,8 @@ pub(super) struct Connection<S: Service> {
     /// Wakes the receiving task: there is room again, or the connection ends.
     changed: Notify,
     closed: RefCell<Option<CloseReason>>,
-    waiting: RefCell<BTreeMap<RequestNumber, Waiting>>,
+    /// Such requests run alone, so the list is short.
+    waiting: RefCell<Vec<Waiting>>,
 }
 
 /// Serves one connection until it is closed.
@@ -165,7 +165,7 @@ impl<S: Service> Connection<S> {
             send_wanted: Notify::new(),
             changed: Notify::new(),
             closed: RefCell::new(None),
-            waiting: RefCell::new(BTreeMap::new()),
+            waiting: RefCell::default(),
         }
     }
 
@@ -252,8 +252,8 @@ impl<S: Service> Connection<S> {
     fn end_of_stream(&self, buffer: BytesMut) {
         self.peer.borrow_mut().handle_end(now(), buffer);
         // these wait for data or other clients, in vain; the requests after them are still handled
-        for (number, waiting) in std::mem::take(&mut *self.waiting.borrow_mut()) {
-            self.peer.borrow_mut().handle_answer(now(), number, Reply::None);
+        for waiting in self.waiting.take() {
+            self.peer.borrow_mut().handle_answer(now(), waiting.number, Reply::None);
             waiting.abandon();
         }
     }
@@ -299,7 +299,7 @@ impl<S: Service> Connection<S> {
                 Poll::Ready(()) => Poll::Ready(true),
                 Poll::Pending => changed.as_mut().poll(cx).map(|()| false),
             });
-            match reactor::timeout(deadline.saturating_since(now()), room_or_change).await {
+            match reactor::timeout_at(deadline, room_or_change).await {
                 Ok(true) => {
                     self.admitted.set(now());
                     return true;
@@ -466,8 +466,7 @@ impl<S: Service> Connection<S> {
                 Poll::Ready(()) => Poll::Ready(()),
                 Poll::Pending => changed.as_mut().poll(cx),
             });
-            let timeout = deadline.saturating_since(now());
-            if reactor::timeout(timeout, room_or_change).await.is_err() {
+            if reactor::timeout_at(deadline, room_or_change).await.is_err() {
                 if let Some(neighbours) = self.neighbours.upgrade() {
                     neighbours.relieve();
                 }
@@ -513,29 +512,23 @@ impl<S: Service> Connection<S> {
         let answering = Box::pin(async move {
             let reply = handler.await;
             drop(running);
-            let connection = answer.connection.upgrade();
-            let now = now();
-            answer.give(reply, now);
-            // In the first poll, the pump that has started this handler goes on. A second one would nest for each request.
-            if let Some(connection) = connection.filter(|connection| !connection.is_starting.get()) {
-                connection.waiting.borrow_mut().remove(&number);
-                connection.pump_at(now);
-            }
+            answer.give(reply);
         });
         let was_starting = self.is_starting.replace(true);
         let task = reactor::spawn_now(answering);
         self.is_starting.set(was_starting);
         if let (Some(task), Some(memory)) = (task, parked) {
             let waiting = Waiting {
+                number,
                 droppable: (wait == Wait::ForData).then_some(task),
                 _memory: memory,
             };
-            self.waiting.borrow_mut().insert(number, waiting);
+            self.waiting.borrow_mut().push(waiting);
         }
     }
 
     fn abandon_waiting(&self) {
-        for waiting in std::mem::take(&mut *self.waiting.borrow_mut()).into_values() {
+        for waiting in self.waiting.take() {
             waiting.abandon();
         }
     }
@@ -553,6 +546,7 @@ fn shrink(buffer: &mut BytesMut) {
 
 /// A handler that may wait for long. Its answer is of no use when the client is gone.
 struct Waiting {
+    number: RequestNumber,
     /// `None`: the handler goes on without the connection.
     droppable: Option<Unfinished>,
     _memory: Begun,
@@ -593,17 +587,22 @@ struct Answer<S: Service> {
 }
 
 impl<S: Service> Answer<S> {
-    fn give(self, reply: Reply, now: Instant) {
-        if let Some(connection) = self.connection.upgrade() {
-            connection
-                .peer
-                .borrow_mut()
-                .handle_answer(now, self.number, reply);
-            if let Some(delay) = connection.context.throttle.take() {
-                let until = now + delay;
-                connection.peer.borrow_mut().handle_throttled(until);
-                reactor::spawn(go_on_at(until, self.connection.clone())).detach();
-            }
+    fn give(mut self, reply: Reply) {
+        let Some(connection) = std::mem::take(&mut self.connection).upgrade() else {
+            return;
+        };
+        let (number, now) = (self.number, now());
+        drop(self);
+        connection.peer.borrow_mut().handle_answer(now, number, reply);
+        if let Some(delay) = connection.context.throttle.take() {
+            let until = now + delay;
+            connection.peer.borrow_mut().handle_throttled(until);
+            reactor::spawn(go_on_at(until, Rc::downgrade(&connection))).detach();
+        }
+        // In the first poll, the pump that has started this handler goes on. A second one would nest for each request.
+        if !connection.is_starting.get() {
+            connection.waiting.borrow_mut().retain(|waiting| waiting.number != number);
+            connection.pump_at(now);
         }
     }
 }

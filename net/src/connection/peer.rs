@@ -175,6 +175,7 @@ impl Peer {
     }
 
     /// The kind of read that the driver must do next.
+    #[inline]
     pub fn reading(&self) -> Reading {
         match self.phase {
             Phase::Draining(_) | Phase::Closed => Reading::Ended,
@@ -193,6 +194,7 @@ impl Peer {
     }
 
     /// Lends the buffer for a receive. [`Peer::handle_received`] takes it back.
+    #[inline]
     pub fn lend_buffer(&mut self) -> BytesMut {
         std::mem::take(&mut self.buffer)
     }
@@ -334,6 +336,7 @@ impl Peer {
     }
 
     /// The last [`Action::Send`] is done.
+    #[inline]
     pub fn handle_sent(&mut self, now: Instant) {
         if let Some((bytes, memory_bytes)) = self.sending.take() {
             self.unsent_memory_bytes -= memory_bytes;

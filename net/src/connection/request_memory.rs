@@ -122,6 +122,7 @@ impl RequestMemory {
 impl Intake {
     /// Whether the connection should receive in small steps, and nothing beyond the end of a request. A request that is
     /// whole must not wait for the memory of the next one.
+    #[inline]
     pub(super) fn is_rationed(&self) -> bool {
         self.prepaid_bytes.get() > 0 || self.memory.budget.has_waiters()
     }
@@ -188,6 +189,7 @@ impl Intake {
     }
 
     /// Returns the memory of bytes that were dropped before their request began.
+    #[inline]
     pub(super) fn release(&self, bytes: usize) {
         if bytes > 0 {
             drop(self.split(bytes));

@@ -135,9 +135,16 @@ impl WorkMemory {
     }
 
     /// Replaces a part of one of the sums.
+    #[inline]
     fn replace(&self, sum: &Cell<usize>, old: usize, new: usize) {
+        if old == new {
+            return;
+        }
         let before = self.room();
         sum.set(sum.get() - old + new);
+        if before == Room::All {
+            return;
+        }
         for order in [Order::Alone, Order::Pipelined] {
             if !before.admits(order) && self.room().admits(order) {
                 self.room_for(order).notify_waiters();
@@ -148,6 +155,7 @@ impl WorkMemory {
 
 impl Account {
     /// Counts memory that a handler needs for the entries of its request.
+    #[inline]
     pub fn charge(&self, bytes: usize, order: Order) -> Charge {
         let Balance {
             memory, entry_bytes, ..
@@ -275,9 +283,7 @@ impl Balance {
     #[inline]
     fn set_answer_bytes(&self, bytes: usize) {
         let old = self.answer_bytes.replace(bytes);
-        if old != bytes {
-            self.memory.replace(&self.memory.answer_bytes, old, bytes);
-        }
+        self.memory.replace(&self.memory.answer_bytes, old, bytes);
     }
 }
 

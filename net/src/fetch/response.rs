@@ -4,7 +4,7 @@
 //! | length, header, topic, partition 0 ... records length | records (memory or file) | tags, partition 1 ... | records |
 //! ```
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use kafka_protocol::protocol::StrBytes;
 use reactor::SendChunk;
 use uuid::Uuid;
@@ -89,6 +89,7 @@ pub struct AbortedTransaction {
 
 impl FetchPartitionResponse {
     /// The response for a partition that cannot be read, as in Kafka.
+    #[inline]
     pub fn failed(index: i32, error: ErrorCode) -> Self {
         FetchPartitionResponse {
             index,
@@ -115,7 +116,7 @@ impl FetchPartitionResponse {
 
 impl FetchResponse {
     /// Encodes the response as a frame. All bytes around the records are one allocation.
-    pub fn into_pieces(self, version: i16, correlation_id: i32) -> Vec<SendChunk> {
+    pub fn into_pieces(mut self, version: i16, correlation_id: i32) -> Vec<SendChunk> {
         let encoding = Encoding::of(version, FLEXIBLE_SINCE);
         let partition_count: usize = self.topics.iter().map(|topic| topic.partitions.len()).sum();
         let copied_bytes = Some(self.record_bytes()).filter(|bytes| *bytes <= COPIED_BYTES_MAX);
@@ -123,7 +124,7 @@ impl FetchResponse {
         let mut head = BytesMut::with_capacity(
             64 + 64 * partition_count + 48 * self.topics.len() + copied_bytes.unwrap_or(0),
         );
-        head.put_i32(0);
+        head.extend_from_slice(&[0; 4]);
         write_response_header(correlation_id, encoding, &mut head);
         let mut out = Writer::new(head, encoding);
         let mut cuts = Vec::new();
@@ -133,27 +134,26 @@ impl FetchResponse {
             out.i32(self.session_id);
         }
         out.length(Some(self.topics.len()));
-        for topic in self.topics {
+        for topic in &mut self.topics {
             if version >= TOPIC_ID_SINCE {
                 out.uuid(topic.topic_id);
             } else {
                 out.string(&topic.name);
             }
             out.length(Some(topic.partitions.len()));
-            for partition in topic.partitions {
+            for partition in &mut topic.partitions {
                 partition.write_head(version, &mut out);
-                let tagged_fields = partition.tagged_fields(encoding);
                 if copied_bytes.is_some() {
-                    for chunk in partition.records {
+                    for chunk in &partition.records {
                         match chunk {
-                            SendChunk::Bytes(bytes) => out.raw(&bytes),
-                            file => cuts.push((out.get_ref().len(), vec![file])),
+                            SendChunk::Bytes(bytes) => out.raw(bytes),
+                            file => cuts.push((out.get_ref().len(), vec![file.clone()])),
                         }
                     }
                 } else if !partition.records.is_empty() {
-                    cuts.push((out.get_ref().len(), partition.records));
+                    cuts.push((out.get_ref().len(), std::mem::take(&mut partition.records)));
                 }
-                out.tagged_fields(&tagged_fields);
+                out.tagged_fields(&partition.tagged_fields(encoding));
             }
             out.end_struct();
         }

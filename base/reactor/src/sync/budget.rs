@@ -56,6 +56,7 @@ impl Budget {
     }
 
     /// Whether somebody waits for bytes.
+    #[inline]
     pub fn has_waiters(&self) -> bool {
         !self.0.waiters.borrow().is_empty()
     }
@@ -77,6 +78,7 @@ impl Budget {
 
     /// Returns `None` if the bytes are not available now, or if others already wait. Limited to `reservable`, as in
     /// `reserve`.
+    #[inline]
     pub fn try_reserve(&self, bytes: usize) -> Option<Reservation> {
         let bytes = bytes.min(self.reservable());
         if self.has_waiters() || bytes > self.0.available_to_all() {
@@ -185,6 +187,7 @@ impl Reservation {
     }
 
     /// Moves some of the bytes, at most all of them, to a reservation of their own.
+    #[inline]
     pub fn split(&mut self, bytes: usize) -> Reservation {
         let bytes = bytes.min(self.bytes);
         self.bytes -= bytes;

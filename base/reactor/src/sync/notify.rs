@@ -36,6 +36,7 @@ impl Notify {
     }
 
     /// Wakes all waiters. Has no effect on later ones.
+    #[inline]
     pub fn notify_waiters(&self) {
         self.epoch.set(self.epoch.get() + 1);
         while let Some((_, waker)) = self.pop_first() {

@@ -69,7 +69,7 @@ pub async fn read(
         drop(reads); // their records would stay in memory for as long as the client wants to wait
         let (signal, waiting) = (subscription.signal(), Waiting::new(shard));
         signal.count(found_bytes);
-        let _woken_or_late = reactor::timeout(deadline.saturating_since(reactor::now()), signal.wait()).await;
+        let _woken_or_late = reactor::timeout_at(deadline, signal.wait()).await;
         drop(waiting);
         idle.end().await;
         now = reactor::now();
@@ -142,10 +142,10 @@ async fn read_once(
         },
     );
     drop(image);
-    let mut reads = match items.is_empty() {
-        true => Vec::new(),
-        false => scatter(shard, items, read_partition).await?,
-    };
+    if items.is_empty() && refused.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut reads = scatter(shard, items, read_partition).await?;
     if !refused.is_empty() {
         let mut done = std::mem::take(&mut reads).into_iter();
         for (position, code) in refused {

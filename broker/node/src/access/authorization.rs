@@ -56,6 +56,7 @@ impl ShardAuthorizer {
         self.version.get()
     }
 
+    #[inline]
     pub(super) fn allow(
         &self,
         client: Client<'_>,

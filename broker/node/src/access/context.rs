@@ -42,6 +42,7 @@ pub trait WorkQuota {
 }
 
 impl RequestContext {
+    #[inline]
     pub fn new(request: &Request, needs: Needs, authorization: Rc<ShardAuthorizer>) -> RequestContext {
         RequestContext {
             principal: request.connection.principal.borrow().clone(),
@@ -62,6 +63,7 @@ impl RequestContext {
     }
 
     /// The delay to report. To be called once, when the response is ready.
+    #[inline]
     pub fn throttle_time_ms(&self) -> i32 {
         if let Some(work) = &self.work {
             self.throttle(work.charge());
@@ -213,6 +215,7 @@ impl RequestContext {
     }
 
     /// Changes whenever the ACLs do. A request that has waited compares it with that of its beginning.
+    #[inline]
     pub fn acl_version(&self) -> u64 {
         self.authorization.version()
     }

@@ -11,6 +11,9 @@ use super::read::PartitionRead;
 
 /// Removes the records that do not fit. They wait for the next fetch.
 pub fn divide(reads: &mut [PartitionRead], max_bytes: u32) {
+    if reads.iter().map(|read| u64::from(read.bytes)).sum::<u64>() <= max_bytes.into() {
+        return;
+    }
     let bytes_of = |reads: &[PartitionRead], is_remote: bool| {
         let own = reads.iter().filter(|read| read.remote.is_some() == is_remote);
         own.fold(0, |sum: u32, read| sum.saturating_add(read.bytes))

@@ -128,6 +128,7 @@ impl From<LogEnd> for PartitionRead {
 }
 
 impl PartitionRead {
+    #[inline]
     pub fn refused(code: ErrorCode) -> PartitionRead {
         PartitionRead {
             code,
@@ -176,6 +177,7 @@ impl PartitionRead {
 
     /// Whether the client should get the result now instead of after `max_wait`. A backlog does not wait for `min_bytes`: whole batches
     /// rarely fill a limit exactly, and no new record would enlarge the result. As in Kafka, remote records do not wait either.
+    #[inline]
     pub fn is_urgent(&self) -> bool {
         self.code != ErrorCode::None
             || self.diverging.is_some()
@@ -197,6 +199,7 @@ impl PartitionRead {
     }
 
     /// Counts remote records as sent, and prepares them for that. Call it when no more records are removed.
+    #[inline]
     pub fn hand_out(&mut self) {
         if let Some(RemoteState::Read { counters, needs_copy }) = &self.remote
             && self.bytes > 0

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hashbrown::HashMap;
+use hashbrown::{Equivalent, HashMap};
 use kafka_protocol::protocol::StrBytes;
 use net::fetch::{FetchRequest, FetchTopic};
 use reactor::Instant;
@@ -33,6 +33,16 @@ const REFRESH_FACTOR: u32 = 8;
 pub struct TopicRef {
     pub name: StrBytes,
     pub id: Uuid,
+}
+
+/// Finds a [`TopicRef`] in a map, without a copy of its name. Both hash the same fields.
+#[derive(Hash)]
+struct Named<'a>(&'a StrBytes, Uuid);
+
+impl Equivalent<Rc<TopicRef>> for Named<'_> {
+    fn equivalent(&self, topic: &Rc<TopicRef>) -> bool {
+        self.1 == topic.id && *self.0 == topic.name
+    }
 }
 
 /// Everything outside a partition that decides the result of its read. After a change, no partition is current.
@@ -135,8 +145,7 @@ impl Subscription {
             self.name(now, topic, 0);
         }
         for topic in &request.forgotten_topics {
-            let (name, id) = (topic.name.clone(), topic.topic_id);
-            let known = self.indexes.get(&TopicRef { name, id });
+            let known = self.indexes.get(&Named(&topic.name, topic.topic_id));
             let indexes = topic.partitions.iter().filter_map(|index| known?.get(index));
             for index in Vec::from_iter(indexes.copied()) {
                 self.remove(index);
@@ -147,8 +156,8 @@ impl Subscription {
 
     /// Adds or updates the partitions of a topic. New entries, and those up to `outdated_rank`, get the next rank and a response.
     fn name(&mut self, now: Instant, named: &FetchTopic, outdated_rank: u64) {
-        let (name, id) = (named.name.clone(), named.topic_id);
-        let Some((topic, indexes)) = self.indexes.get_key_value_mut(&TopicRef { name, id }) else {
+        let id = named.topic_id;
+        let Some((topic, indexes)) = self.indexes.get_key_value_mut(&Named(&named.name, id)) else {
             if !named.partitions.is_empty() {
                 // A slice would keep the whole request in memory.
                 let name = StrBytes::from_string(named.name.to_string());
@@ -252,7 +261,10 @@ impl Subscription {
         for index in &self.touched {
             let entry = self.entries[*index].as_mut();
             if let Some(entry) = entry.filter(|entry| entry.current_end().is_none()) {
-                let waiter = entry.waiter.insert(FetchWaiter::new(self.signal.clone(), *index));
+                // A waiter that a partition still has would count its news twice.
+                entry.waiter.take_if(|waiter| Arc::get_mut(waiter).is_none());
+                let new_waiter = || FetchWaiter::new(self.signal.clone(), *index);
+                let waiter = entry.waiter.get_or_insert_with(new_waiter);
                 read(&entry.topic, entry.partition, entry.spec, waiter.clone());
                 self.selected.push(*index);
             }

@@ -40,6 +40,7 @@ impl ClusterView {
         }
     }
 
+    #[inline]
     pub fn image(&self) -> Arc<ClusterImage> {
         self.image.borrow().clone()
     }

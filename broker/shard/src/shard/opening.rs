@@ -105,7 +105,8 @@ impl Shard {
     ) -> Result<Rc<Partition>, ErrorCode> {
         let partition = match self.partition_now(key) {
             Some(partition) => partition,
-            None => self.partition(key).await?,
+            // boxed: rare, and a fetch has this future for each of its partitions
+            None => Box::pin(self.partition(key)).await?,
         };
         // Timeline otherwise: a consumer asks a log that lacks uploaded records, gets OFFSET_OUT_OF_RANGE, and resets its position.
         let is_recovering = || {

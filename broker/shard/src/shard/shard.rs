@@ -179,6 +179,7 @@ impl Shard {
     }
 
     /// The newest cluster image that has reached this shard.
+    #[inline]
     pub fn image(&self) -> Arc<ClusterImage> {
         self.cluster.image()
     }

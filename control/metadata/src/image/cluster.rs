@@ -101,10 +101,12 @@ impl ClusterImage {
         self.position
     }
 
+    #[inline]
     pub fn topic(&self, id: Uuid) -> Option<&Arc<TopicImage>> {
         self.topics.get(&id)
     }
 
+    #[inline]
     pub fn topic_by_name(&self, name: &str) -> Option<&Arc<TopicImage>> {
         self.topics.get(self.topic_ids.get(name)?)
     }
@@ -133,6 +135,7 @@ impl ClusterImage {
         self.partition_count
     }
 
+    #[inline]
     pub fn partition(&self, topic_id: Uuid, partition: PartitionId) -> Option<&Arc<PartitionImage>> {
         self.topics.get(&topic_id)?.partitions.get(&partition)
     }

@@ -46,6 +46,7 @@ impl Session {
 
     /// Whether the broker may answer acks=0, acks=1 and reads. Ask after the I/O is done. acks=all does not
     /// depend on it.
+    #[inline]
     pub fn is_live(&self, now: Instant) -> bool {
         now.as_nanos() < self.live_until.load(Ordering::Acquire)
     }
