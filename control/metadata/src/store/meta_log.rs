@@ -414,6 +414,14 @@ impl MetaLog {
         }
     }
 
+    /// The size into which a [`super::Plan`] for this log divides changes.
+    pub fn batch_bytes_max(&self) -> usize {
+        match self {
+            MetaLog::Shared(_) => shared::VALUE_BYTES_MAX,
+            MetaLog::Embedded(_) | MetaLog::Quorum(_) => super::BATCH_BYTES_MAX,
+        }
+    }
+
     /// Appends one batch under the controller's epoch. It is durable when this returns. A batch may have at
     /// most [`super::BATCH_BYTES_MAX`] bytes; [`super::Plan`] divides larger changes.
     pub async fn append(&self, epoch: ControllerEpoch, batch: &[Record]) -> Result<Appended, AppendError> {

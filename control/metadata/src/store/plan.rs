@@ -4,8 +4,7 @@ use thiserror::Error;
 
 use crate::record::{BeginTransactionRecord, EndTransactionRecord, Record};
 
-/// Largest batch of the metadata log. A value in etcd, with the request around it, may have 1.5 MiB
-/// (measured, see the control plane's reference), a znode 1 MiB.
+/// Largest batch of the metadata log. A store may need smaller ones: see [`super::MetaLog::batch_bytes_max`].
 pub const BATCH_BYTES_MAX: usize = 960 << 10;
 /// Maximum bytes of a record around its value: length, attributes, deltas, null key, no headers.
 const RECORD_OVERHEAD_BYTES: usize = 24;
@@ -21,12 +20,13 @@ pub struct RecordTooLarge {
     pub max: usize,
 }
 
-/// Batches to append one after the other, each of at most [`BATCH_BYTES_MAX`] bytes.
+/// Batches to append one after the other, by default each of at most [`BATCH_BYTES_MAX`] bytes.
 ///
 /// All records of one request take effect together: they are in one batch, or between a begin and an end
 /// record.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Plan {
+    batch_bytes_max: usize,
     batches: Vec<Vec<Record>>,
     /// Bytes of the last batch, as long as it may take more changes.
     last_bytes: usize,
@@ -34,10 +34,26 @@ pub struct Plan {
     bytes: usize,
 }
 
+impl Default for Plan {
+    fn default() -> Plan {
+        Plan::within(BATCH_BYTES_MAX)
+    }
+}
+
 impl Plan {
+    pub fn within(batch_bytes_max: usize) -> Plan {
+        Plan {
+            batch_bytes_max,
+            batches: Vec::new(),
+            last_bytes: 0,
+            record_count: 0,
+            bytes: 0,
+        }
+    }
+
     /// Adds one change. On an error the plan stays as it was.
     pub fn push(&mut self, change: &[Record]) -> Result<(), RecordTooLarge> {
-        let room = BATCH_BYTES_MAX - BATCH_OVERHEAD_BYTES;
+        let room = self.batch_bytes_max.saturating_sub(BATCH_OVERHEAD_BYTES);
         let mut sizes = Vec::with_capacity(change.len());
         for record in change {
             let bytes = record.encode().len() + RECORD_OVERHEAD_BYTES;

@@ -6,6 +6,11 @@ use types::Offset;
 use crate::store::batch::LogBatch;
 use crate::store::error::DecodeBatchError;
 
+/// Largest batch or chunk of a snapshot that a broker writes. No store tells its clients its limit, and ZooKeeper only disconnects
+/// those that exceed it. So values stay far below the usual megabyte: a limit of 128 KiB is enough, and so is a slow link. The largest
+/// ACL, with three strings of 32 KiB, still fits.
+pub(in crate::store) const VALUE_BYTES_MAX: usize = 100 << 10;
+
 const LAYOUT: u8 = 1;
 /// Minimum cost of replaying an entry, in bytes: it needs its own key, and takes part in listings and
 /// watches. With the default of metadata.log.max.record.bytes.between.snapshots, a snapshot comes after 1,280

@@ -48,6 +48,7 @@ mod snapshot;
 mod value;
 mod write;
 
+pub(super) use entry::VALUE_BYTES_MAX;
 pub(super) use import::Import;
 pub use log::StoreMetaLog;
 pub use open::SharedConfig;

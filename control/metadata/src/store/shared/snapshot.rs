@@ -16,8 +16,7 @@ use crate::store::kv::{KeyRange, Order, Outcome, Revision, Step, StoreError, Tra
 use crate::store::meta_log::{Snapshot, SnapshotId};
 use crate::store::quorum::Quorum;
 
-/// About the size of a batch: every store accepts values below one megabyte.
-const CHUNK_BYTES: usize = 900 << 10;
+const CHUNK_BYTES: usize = super::VALUE_BYTES_MAX;
 /// Chunks per read.
 const CHUNKS_PER_RANGE: usize = 16;
 /// Tries of a write without an answer. If all fail, the log keeps its length until the next snapshot.

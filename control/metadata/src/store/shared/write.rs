@@ -133,7 +133,7 @@ impl Shared {
                     self.renew.notify_one();
                     backoff.pause("the lease is gone").await;
                 }
-                Settled::TooLarge => return Err(too_large(&entry.value).into()),
+                Settled::TooLarge => return Err(self.too_large(&entry.value).into()),
                 Settled::Closed(why) => closed = Some(why),
             }
         }
@@ -350,7 +350,7 @@ impl Shared {
         loop {
             let closed = match self.settle(&transaction, &mut in_doubt).await {
                 Settled::Done(versions) => return Ok(versions.get(1).copied().flatten()),
-                Settled::TooLarge => return Err(too_large(&entry.value)),
+                Settled::TooLarge => return Err(self.too_large(&entry.value)),
                 Settled::Refused | Settled::LeaseLost => None,
                 Settled::Closed(why) => Some(why),
             };
@@ -503,6 +503,15 @@ impl Shared {
         }
     }
 
+    /// Nothing was written, and smaller changes still work.
+    fn too_large(&self, value: &[u8]) -> AppendError {
+        AppendError::Denied(format!(
+            "{} rejects a change of {} bytes as too large: it must accept requests of 128 KiB",
+            self.store.name(),
+            value.len()
+        ))
+    }
+
     async fn look(&self) -> Result<Seen, LeadError> {
         // Read the head first: if the epoch is still ours afterwards, no other member has moved the head
         // before.
@@ -545,12 +554,5 @@ impl Entry {
             offset: Offset(self.batch.last_offset.0.saturating_add(1)),
             cost: head.cost + entry::cost(self.value.len()),
         }
-    }
-}
-
-fn too_large(value: &[u8]) -> AppendError {
-    AppendError::TooLarge {
-        bytes: value.len(),
-        max: crate::store::BATCH_BYTES_MAX,
     }
 }
