@@ -233,6 +233,7 @@ async fn run_under<G>(
             locked.has_records(),
             meeting,
             &control_connector,
+            &certificates,
         ),
     };
     let planned = config.planned_move.as_ref();

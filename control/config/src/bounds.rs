@@ -133,7 +133,7 @@ impl fmt::Display for Bounds {
             Bounds::EndpointOrNone => f.write_str("host:port or none"),
             Bounds::Restored => f.write_str("GENERATION,LEADER_EPOCH,PRODUCER_ID,PREFIX"),
             Bounds::StoreUrl => f.write_str(
-                "embedded, etcd://HOST:PORT,..., zookeeper://HOST:PORT,... or quorum://ID@HOST:PORT,...",
+                "embedded, etcd://HOST:PORT,..., zookeeper://HOST:PORT,...[/CHROOT] or quorum://ID@HOST:PORT,...",
             ),
         }
     }

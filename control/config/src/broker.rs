@@ -19,6 +19,7 @@ use super::rules;
 use super::security::{ListenerSecurity, SecurityProtocol};
 use super::settings::{Origin, Problem, Settings, StartError, Warning};
 use super::value::EMPTY_ELEMENT;
+use super::zookeeper::ZooKeeperSecurity;
 use crate::store_url::StoreUrl;
 
 /// The static configuration of a broker. Each value has been checked alone and together with the others.
@@ -91,6 +92,7 @@ pub struct StoreAccess {
     /// Name and password.
     pub etcd_user: Option<(String, String)>,
     pub zookeeper_user: Option<(String, String)>,
+    pub zookeeper: ZooKeeperSecurity,
 }
 
 /// Omits the passwords.
@@ -670,6 +672,8 @@ fn store_access(reader: &Reader<'_>) -> StoreAccess {
         etcd_key_file: text("ringlog.etcd.key.file").map(PathBuf::from),
         etcd_user: user("ringlog.etcd.user", "ringlog.etcd.password"),
         zookeeper_user: user("ringlog.zookeeper.user", "ringlog.zookeeper.password"),
+        // checked by the rules for the start
+        zookeeper: ZooKeeperSecurity::read(reader).unwrap_or_default(),
     }
 }
 

@@ -113,7 +113,7 @@ impl BrokerConfig {
                 .iter()
                 .find(|(id, _)| *id == self.node_id)
                 .map(|(_, endpoint)| endpoint),
-            StoreUrl::Embedded | StoreUrl::Etcd(_) | StoreUrl::ZooKeeper(_) => None,
+            StoreUrl::Embedded | StoreUrl::Etcd(_) | StoreUrl::ZooKeeper(..) => None,
         }
     }
 

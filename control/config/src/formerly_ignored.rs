@@ -11,6 +11,7 @@ use super::oauthbearer;
 use super::property::Owner;
 use super::scope::{self, ScopedName};
 use super::table;
+use super::zookeeper;
 
 /// Properties whose rows reject values that earlier releases accepted.
 const STRICTER_ROWS: [&str; 8] = [
@@ -94,12 +95,10 @@ fn other_store(name: &str, value: &str, file: &Overrides) -> Option<&'static str
             "this broker would be a cluster of its own. Set ringlog.store to zookeeper://HOST:PORT,... for a new cluster, \
              or to embedded for a single broker",
         ),
-        "zookeeper.ssl.client.enable" if protects_zookeeper() => Some(
-            "connections to ZooKeeper are not encrypted. A quorum and etcd (ringlog.etcd.ca.file) can use TLS",
+        "zookeeper.set.acl" if protects_zookeeper() && !zookeeper::has_identity(&|name| set(name)) => Some(
+            "the broker has no identity in ZooKeeper. Give it the section Client in ringlog.jaas.file, a certificate in \
+             zookeeper.ssl.keystore.location, or ringlog.zookeeper.user",
         ),
-        "zookeeper.set.acl" if protects_zookeeper() && set("ringlog.zookeeper.user").is_none() => {
-            Some("ringlog.zookeeper.user protects the data in ZooKeeper")
-        }
         _ => None,
     }
 }
@@ -136,10 +135,7 @@ mod tests {
     /// Breaks in production: a new cluster is less protected than its files say, or a broker stays down after an upgrade.
     #[test]
     fn they_stop_a_start_unless_they_are_removed() {
-        let (tls, acl) = (
-            format!("zookeeper.ssl.client.enable=true\n{ZOOKEEPER}"),
-            format!("zookeeper.set.acl=TRUE\n{ZOOKEEPER}"),
-        );
+        let acl = format!("zookeeper.set.acl=TRUE\n{ZOOKEEPER}");
         for (file, replacement) in [
             ("controller.quorum.auto.join.enable=true", "add-voter"),
             ("principal.builder.class=a.B", "ssl.principal.mapping.rules"),
@@ -158,7 +154,6 @@ mod tests {
             ),
             ("metadata.log.dir=/b\nlog.dirs=/a,/b", "first in log.dirs"),
             ("zookeeper.connect=a:2181", "ringlog.store"),
-            (tls.as_str(), "ringlog.etcd.ca.file"),
             (acl.as_str(), "ringlog.zookeeper.user"),
         ] {
             let refused = BrokerConfig::from_settings(settings(file))

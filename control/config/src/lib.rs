@@ -83,6 +83,7 @@ mod url;
 mod value;
 mod view;
 mod voters;
+mod zookeeper;
 
 pub use admin::{ADMIN_LISTENER, AdminSecurity};
 pub use alter::{Change, Resource, Write};
@@ -149,3 +150,4 @@ pub(crate) use value::EMPTY_ELEMENT;
 pub use value::{Kind, Value};
 pub use view::ConfigView;
 pub use voters::DirectoryUse;
+pub use zookeeper::{ZooKeeperSecurity, ZooKeeperTls};

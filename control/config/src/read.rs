@@ -265,6 +265,8 @@ pub(super) mod tests {
         let bucket = b"ringlog.remote.url=s3://b\nringlog.remote.credentials=environment";
         settings.add_file(bucket).unwrap();
         settings.add_file(b"ringlog.schema.registry=true").unwrap();
+        let zookeeper = b"ringlog.store=zookeeper://a:1\nzookeeper.ssl.client.enable=true";
+        settings.add_file(zookeeper).unwrap();
         let broker = broker::read(settings);
         let none = Overrides::new();
         let view = ConfigView::new(&broker, &none, &none);

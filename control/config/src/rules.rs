@@ -17,6 +17,7 @@ use super::registry::RegistryConfig;
 use super::remote_rules;
 use super::remote_store::RemoteConfig;
 use super::security::{self, SecurityProtocol};
+use super::zookeeper::ZooKeeperSecurity;
 use crate::store_url::StoreUrl;
 
 /// Rules for the start of a broker.
@@ -28,6 +29,7 @@ pub(super) fn at_start(broker: &Reader<'_>) -> Vec<ConfigError> {
     errors.extend(authorization::read(broker).err());
     errors.extend(AdminSecurity::read(broker).err());
     errors.extend(RegistryConfig::read(broker).err());
+    errors.extend(ZooKeeperSecurity::read(broker).err());
     errors.extend(directories(broker).err());
     errors.extend(cluster_id(broker).err());
     errors.extend(secret(broker).err());
@@ -233,7 +235,7 @@ fn secret(broker: &Reader<'_>) -> Result<(), ConfigError> {
         });
     };
     require(
-        !matches!(StoreUrl::of(broker), StoreUrl::Etcd(_) | StoreUrl::ZooKeeper(_))
+        !matches!(StoreUrl::of(broker), StoreUrl::Etcd(_) | StoreUrl::ZooKeeper(..))
             || broker.text_if_set(crate::next_store::NEXT).is_some(),
         || {
             "ringlog.cluster.secret is for a quorum only: with etcd and ZooKeeper, the brokers keep a secret in the store.".to_owned()

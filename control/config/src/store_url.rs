@@ -13,8 +13,8 @@ pub enum StoreUrl {
     Embedded,
     /// `etcd://HOST:PORT,HOST:PORT`
     Etcd(Vec<Endpoint>),
-    /// `zookeeper://HOST:PORT,HOST:PORT`
-    ZooKeeper(Vec<Endpoint>),
+    /// `zookeeper://HOST:PORT,HOST:PORT/CHROOT`. The chroot is empty, or begins with a `/`.
+    ZooKeeper(Vec<Endpoint>, String),
     /// `quorum://1@HOST:PORT,2@HOST:PORT`
     Quorum(Vec<(i32, Endpoint)>),
 }
@@ -22,7 +22,7 @@ pub enum StoreUrl {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum StoreUrlError {
     #[error(
-        "must be embedded, etcd://HOST:PORT[,HOST:PORT], zookeeper://HOST:PORT[,HOST:PORT] or quorum://ID@HOST:PORT[,ID@HOST:PORT]"
+        "must be embedded, etcd://HOST:PORT[,HOST:PORT], zookeeper://HOST:PORT[,HOST:PORT][/CHROOT] or quorum://ID@HOST:PORT[,ID@HOST:PORT]"
     )]
     Form,
     #[error("names two stores; a cluster has one")]
@@ -35,6 +35,8 @@ pub enum StoreUrlError {
     Voter(String),
     #[error("names {0} twice")]
     Twice(String),
+    #[error("invalid chroot \"{0}\": expected one path after the last server, such as /kafka/prod")]
+    Chroot(String),
 }
 
 impl StoreUrl {
@@ -42,7 +44,7 @@ impl StoreUrl {
     pub(super) fn is_remote(&self) -> bool {
         match self {
             StoreUrl::Embedded => false,
-            StoreUrl::Etcd(members) | StoreUrl::ZooKeeper(members) => {
+            StoreUrl::Etcd(members) | StoreUrl::ZooKeeper(members, _) => {
                 members.iter().any(|member| !member.is_loopback())
             }
             StoreUrl::Quorum(voters) => voters.iter().any(|(_, voter)| !voter.is_loopback()),
@@ -70,13 +72,17 @@ impl StoreUrl {
         if addresses.contains("://") || addresses.split(',').any(|word| word.trim() == "embedded") {
             return Err(StoreUrlError::TwoStores);
         }
+        let (addresses, path) = match addresses.find('/') {
+            Some(slash) if scheme == "zookeeper" => addresses.split_at(slash),
+            _ => (addresses, ""),
+        };
         let words: Vec<&str> = addresses.split(',').map(str::trim).collect();
         if words.len() > 1 && words.contains(&"") {
             return Err(StoreUrlError::EmptyElement);
         }
         match scheme {
             "etcd" => Ok(StoreUrl::Etcd(endpoints(&words)?)),
-            "zookeeper" => Ok(StoreUrl::ZooKeeper(endpoints(&words)?)),
+            "zookeeper" => Ok(StoreUrl::ZooKeeper(endpoints(&words)?, chroot(path)?)),
             "quorum" => voters(&words),
             _ => Err(StoreUrlError::Form),
         }
@@ -87,7 +93,7 @@ impl StoreUrl {
         match self {
             StoreUrl::Embedded => "embedded",
             StoreUrl::Etcd(_) => "etcd",
-            StoreUrl::ZooKeeper(_) => "zookeeper",
+            StoreUrl::ZooKeeper(..) => "zookeeper",
             StoreUrl::Quorum(_) => "quorum",
         }
     }
@@ -120,6 +126,16 @@ fn endpoints(words: &[&str]) -> Result<Vec<Endpoint>, StoreUrlError> {
     Ok(found)
 }
 
+fn chroot(path: &str) -> Result<String, StoreUrlError> {
+    let chroot = path.strip_suffix('/').unwrap_or(path);
+    // A comma shows that each server was given a chroot.
+    let is_invalid = |name: &str| matches!(name, "" | "." | "..") || name.contains(|c: char| c == ',' || c.is_control());
+    match chroot.split('/').skip(1).any(is_invalid) {
+        true => Err(StoreUrlError::Chroot(path.to_owned())),
+        false => Ok(chroot.to_owned()),
+    }
+}
+
 fn voters(words: &[&str]) -> Result<StoreUrl, StoreUrlError> {
     let mut found: Vec<(i32, Endpoint)> = Vec::with_capacity(words.len());
     for word in words {
@@ -148,10 +164,12 @@ mod tests {
             StoreUrl::parse("etcd://a:2379,[::1]:2379"),
             Ok(StoreUrl::Etcd(vec![at("a:2379"), at("[::1]:2379")]))
         );
-        assert_eq!(
-            StoreUrl::parse("zookeeper://a:2181"),
-            Ok(StoreUrl::ZooKeeper(vec![at("a:2181")]))
-        );
+        for (path, chroot) in [("", ""), ("/", ""), ("/kafka/prod/", "/kafka/prod")] {
+            assert_eq!(
+                StoreUrl::parse(&format!("zookeeper://a:2181,b:2181{path}")),
+                Ok(StoreUrl::ZooKeeper(vec![at("a:2181"), at("b:2181")], chroot.to_owned()))
+            );
+        }
         assert_eq!(
             StoreUrl::parse("quorum://1@a:9093,2@b:9093"),
             Ok(StoreUrl::Quorum(vec![(1, at("a:9093")), (2, at("b:9093"))]))
@@ -172,6 +190,11 @@ mod tests {
             "etcd://a:0",
             "etcd://:1",
             "etcd://a:1,a:1",
+            "etcd://a:1/kafka",
+            "zookeeper://a:1/kafka,b:1/kafka",
+            "zookeeper://a:1/kafka//prod",
+            "zookeeper://a:1/..",
+            "zookeeper:///kafka",
             "quorum://a:1",
             "quorum://1@a:1,1@b:1",
             "quorum://-1@a:1",

@@ -31,7 +31,7 @@ impl MemberNames {
     pub(super) fn new(config: &BrokerConfig) -> MemberNames {
         let of_store = match &config.store {
             StoreUrl::Embedded => Vec::new(),
-            StoreUrl::Etcd(members) | StoreUrl::ZooKeeper(members) => {
+            StoreUrl::Etcd(members) | StoreUrl::ZooKeeper(members, _) => {
                 members.iter().map(|member| member.host.clone()).collect()
             }
             StoreUrl::Quorum(voters) => voters.iter().map(|(_, voter)| voter.host.clone()).collect(),

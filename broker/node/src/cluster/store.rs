@@ -1,7 +1,6 @@
 //! Configuration of the store that `ringlog.store` names.
 
-use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,29 +8,29 @@ use config::{BrokerConfig, PlannedMove, StoreUrl};
 use metadata::quorum::{ReplicaKey, Timers, Voter, VoterSet};
 use metadata::store::kraft::QuorumConfig;
 #[cfg(feature = "etcd")]
-use metadata::store::kv::etcd::{EtcdConfig, EtcdTls};
+use metadata::store::kv::etcd::EtcdConfig;
 #[cfg(feature = "zookeeper")]
 use metadata::store::kv::zookeeper::ZooKeeperConfig;
 #[cfg(any(feature = "etcd", feature = "zookeeper"))]
-use metadata::store::shared::SharedConfig;
+use metadata::store::{kv::StoreCertificates, shared::SharedConfig};
 use metadata::store::{ClusterSecret, StoreConfig, switch};
 use net::member_proof::{earlier_secret_of, secret_of};
 use types::BrokerId;
 
 use crate::cluster::connector::Connector;
 use crate::cluster::quorum_wire::{Meeting, WireNetwork};
+use crate::tls::Certificates;
+#[cfg(any(feature = "etcd", feature = "zookeeper"))]
+use crate::tls::{StoreTls, StoreTlsError, StoreTlsFiles};
 
 /// Why a store cannot be configured.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreConfigError {
     #[error("ringlog.store: this build has no {0}")]
     NotBuilt(&'static str),
-    #[error("{property}: {}: {source}", .path.display())]
-    File {
-        property: &'static str,
-        path: PathBuf,
-        source: io::Error,
-    },
+    #[cfg(any(feature = "etcd", feature = "zookeeper"))]
+    #[error(transparent)]
+    Tls(#[from] StoreTlsError),
     #[error("{0} is set without {1}")]
     Alone(&'static str, &'static str),
 }
@@ -62,7 +61,9 @@ pub fn in_use(config: &BrokerConfig) -> &StoreUrl {
 }
 
 /// `dir` is the first of `log.dirs`. `has_records`: partitions exist in one of them. At `meeting` the control
-/// listener finds the quorum's replica, and `connector` reaches those of other voters.
+/// listener finds the quorum's replica, and `connector` reaches those of other voters. `certificates` gets
+/// those for etcd or ZooKeeper.
+#[cfg_attr(not(any(feature = "etcd", feature = "zookeeper")), allow(unused_variables))]
 pub fn configured(
     config: &BrokerConfig,
     url: &StoreUrl,
@@ -70,6 +71,7 @@ pub fn configured(
     has_records: bool,
     meeting: Meeting,
     connector: &Connector,
+    certificates: &Arc<Certificates>,
 ) -> Result<StoreConfig, StoreConfigError> {
     #[cfg(any(feature = "etcd", feature = "zookeeper"))]
     let shared = SharedConfig {
@@ -83,17 +85,24 @@ pub fn configured(
         StoreUrl::Etcd(endpoints) => {
             let etcd = EtcdConfig {
                 endpoints: endpoints.clone(),
-                tls: etcd_tls(config)?,
+                tls: store_tls(etcd_files(config)?, certificates)?,
                 user: config.store_access.etcd_user.clone(),
             };
             Ok(StoreConfig::Etcd { etcd, shared })
         }
         #[cfg(feature = "zookeeper")]
-        StoreUrl::ZooKeeper(endpoints) => {
+        StoreUrl::ZooKeeper(endpoints, chroot) => {
+            let (security, user) = (&config.store_access.zookeeper, &config.store_access.zookeeper_user);
+            let sasl_user = security.sasl_user.as_ref();
             let zookeeper = ZooKeeperConfig {
                 endpoints: endpoints.clone(),
-                user: config.store_access.zookeeper_user.clone(),
+                tls: store_tls(security.tls.clone().map(StoreTlsFiles::ZooKeeper), certificates)?,
+                user: user.clone(),
+                sasl_user: sasl_user.map(|(name, password)| (name.clone(), password.reveal().to_owned())),
+                protects_znodes: security.sets_acl || user.is_some(),
             };
+            let prefix = format!("{chroot}/{}", shared.prefix.trim_start_matches('/'));
+            let shared = SharedConfig { prefix, ..shared };
             Ok(StoreConfig::ZooKeeper { zookeeper, shared })
         }
         StoreUrl::Quorum(voters) => Ok(StoreConfig::Quorum(QuorumConfig {
@@ -136,33 +145,29 @@ fn timers(config: &BrokerConfig) -> Timers {
     }
 }
 
+#[cfg(any(feature = "etcd", feature = "zookeeper"))]
+fn store_tls(
+    files: Option<StoreTlsFiles>,
+    certificates: &Arc<Certificates>,
+) -> Result<Option<Arc<dyn StoreCertificates>>, StoreTlsError> {
+    let Some(files) = files else { return Ok(None) };
+    Ok(Some(Arc::new(StoreTls::read(files, certificates)?)))
+}
+
 #[cfg(feature = "etcd")]
-fn etcd_tls(config: &BrokerConfig) -> Result<Option<EtcdTls>, StoreConfigError> {
-    const CA: &str = "ringlog.etcd.ca.file";
-    const CERTIFICATE: &str = "ringlog.etcd.certificate.file";
-    const KEY: &str = "ringlog.etcd.key.file";
+fn etcd_files(config: &BrokerConfig) -> Result<Option<StoreTlsFiles>, StoreConfigError> {
+    const CERTIFICATE: &str = StoreTlsFiles::ETCD_CERTIFICATE;
+    const KEY: &str = StoreTlsFiles::ETCD_KEY;
     let access = &config.store_access;
-    // The client reads the files itself, also when they change. This check names the property in its error.
-    let readable = |property, path: &Path| match reactor::disk::read(path) {
-        Ok(_) => Ok(path.to_owned()),
-        Err(source) => Err(StoreConfigError::File {
-            property,
-            path: path.to_owned(),
-            source,
-        }),
-    };
     let identity = match (&access.etcd_certificate_file, &access.etcd_key_file) {
-        (Some(certificate), Some(key)) => Some((readable(CERTIFICATE, certificate)?, readable(KEY, key)?)),
+        (Some(certificate), Some(key)) => Some((certificate.clone(), key.clone())),
         (None, None) => None,
         (Some(_), None) => return Err(StoreConfigError::Alone(CERTIFICATE, KEY)),
         (None, Some(_)) => return Err(StoreConfigError::Alone(KEY, CERTIFICATE)),
     };
-    match &access.etcd_ca_file {
-        Some(ca) => Ok(Some(EtcdTls {
-            ca: readable(CA, ca)?,
-            identity,
-        })),
-        None if identity.is_some() => Err(StoreConfigError::Alone(CERTIFICATE, CA)),
+    match access.etcd_ca_file.clone() {
+        Some(ca) => Ok(Some(StoreTlsFiles::Etcd { ca, identity })),
+        None if identity.is_some() => Err(StoreConfigError::Alone(CERTIFICATE, StoreTlsFiles::ETCD_CA)),
         None => Ok(None),
     }
 }

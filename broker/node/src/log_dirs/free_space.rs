@@ -54,7 +54,7 @@ fn is_unusable(error: &std::io::Error) -> bool {
 pub fn metadata_lost(dirs: &LogDirs, store: &StoreUrl) -> Option<DirectoryError> {
     let is_elsewhere = match store {
         StoreUrl::Embedded | StoreUrl::Quorum(_) => false,
-        StoreUrl::Etcd(_) | StoreUrl::ZooKeeper(_) => true,
+        StoreUrl::Etcd(_) | StoreUrl::ZooKeeper(..) => true,
     };
     if is_elsewhere && dirs.online().next().is_some() {
         return None;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use config::{ClientAuth, ClientListeners, ControlTls, ListenerTls, TlsDemand, TlsSettings};
 use net::listener::Listener;
 use net::tls::{
-    self, CertificateDer, ClientTlsError, Files, LoadError, Loaded, Offer, PrincipalRules,
+    self, CertificateDer, ClientTlsError, Files, Identity, LoadError, Loaded, Offer, PrincipalRules,
     PrincipalRulesError, TlsConfigError, TlsServer, load,
 };
 use reactor::Task;
@@ -54,7 +54,7 @@ struct InUse {
 }
 
 #[derive(Debug)]
-struct Described {
+pub(super) struct Described {
     store: &'static str,
     subject: String,
     expires_ms: i64,
@@ -220,17 +220,20 @@ fn server(settings: &ListenerTls, files: &Files) -> Result<(TlsServer, Vec<Descr
         trusted,
         offer,
     } = load(&settings.stores, files)?;
+    let described = describe_all(identity.as_ref(), trusted.as_deref());
     let identity = identity.ok_or(Refused::NoKey)?;
     let rules = PrincipalRules::parse(&settings.principal_rules)?;
-    let described = describe("keystore", &identity.chain);
-    let described = described.chain(describe("truststore", trusted.as_deref().unwrap_or_default()));
-    let described = described.collect();
     let auth = match settings.client_auth {
         ClientAuth::None => tls::ClientAuth::None,
         ClientAuth::Requested => tls::ClientAuth::Requested(trusted.ok_or(Refused::NoTrust)?),
         ClientAuth::Required => tls::ClientAuth::Required(trusted.ok_or(Refused::NoTrust)?),
     };
     Ok((TlsServer::new(identity, &auth, &offer, rules)?, described))
+}
+
+pub(super) fn describe_all(identity: Option<&Identity>, trusted: Option<&[CertificateDer<'static>]>) -> Vec<Described> {
+    let own = describe("keystore", identity.map_or(&[], |identity| &identity.chain));
+    own.chain(describe("truststore", trusted.unwrap_or_default())).collect()
 }
 
 fn describe(
@@ -272,11 +275,7 @@ impl Watch {
                     failures += 1;
                     if failures == 2 {
                         let listener = &self.listener;
-                        self.certificates
-                            .lock()
-                            .entry(listener.clone())
-                            .or_default()
-                            .refused += 1;
+                        self.certificates.count_refused(listener);
                         tracing::error!(listener, %error, "certificates cannot be read, and the old ones stay");
                     }
                     continue;
@@ -312,13 +311,17 @@ impl Watch {
 }
 
 impl Certificates {
-    fn use_now(&self, listener: &str, described: Vec<Described>) {
+    pub(super) fn use_now(&self, listener: &str, described: Vec<Described>) {
         let mut in_use = self.lock();
         in_use.entry(listener.to_owned()).or_default().certificates = described;
     }
 
+    pub(super) fn count_refused(&self, listener: &str) {
+        self.lock().entry(listener.to_owned()).or_default().refused += 1;
+    }
+
     /// Warns once of each certificate that has expired. The listener continues: only its peers refuse the certificate.
-    fn note_expired(&self, listener: &str) {
+    pub(super) fn note_expired(&self, listener: &str) {
         let now_ms = reactor::wall_ms();
         let mut in_use = self.lock();
         let certificates = in_use.get_mut(listener).into_iter();

@@ -2,6 +2,10 @@
 
 mod between_brokers;
 mod listeners;
+#[cfg(any(feature = "etcd", feature = "zookeeper"))]
+mod store;
 
 pub use between_brokers::BrokerTls;
 pub use listeners::{Certificates, ListenerTlsError, OfferedTls, check, offer, secure_control};
+#[cfg(any(feature = "etcd", feature = "zookeeper"))]
+pub use store::{StoreTls, StoreTlsError, StoreTlsFiles};

@@ -36,6 +36,7 @@ mod topic;
 mod topics;
 mod transactions;
 pub(super) mod without_effect;
+mod zookeeper;
 
 /// The order in `docs/reference/configuration.md`: settings that operators need first come first.
 pub(super) const ALL: &[&Section] = &[
@@ -51,6 +52,7 @@ pub(super) const ALL: &[&Section] = &[
     &offsets::SECTION,
     &groups::SECTION,
     &metadata::SECTION,
+    &zookeeper::SECTION,
     &threads::SECTION,
     &replication::SECTION,
     &balance::SECTION,

@@ -79,8 +79,8 @@ pub(super) const SECTION: Section = Section {
              the metadata there. Afterwards the broker uses that store with this configuration, too.",
         ),
         string("ringlog.store.prefix").default("/ringlog").doc(
-            "Prefix of every key in etcd or ZooKeeper. Clusters that share a store need different \
-                 prefixes.",
+            "Prefix of every key in etcd or ZooKeeper, below the chroot of a zookeeper:// address. Clusters that share a store need \
+             different prefixes or chroots.",
         ),
         int("ringlog.store.lease.ms")
             .default("10000")
@@ -88,7 +88,8 @@ pub(super) const SECTION: Section = Section {
             .ms()
             .doc(
                 "How long etcd or ZooKeeper keeps the registration of a silent broker. The controller \
-                 fences silent brokers earlier, after broker.session.timeout.ms.",
+                 fences silent brokers earlier, after broker.session.timeout.ms. The store's own limits override it, such as \
+                 ZooKeeper's minSessionTimeout.",
             ),
         string("ringlog.cluster.id").doc(
             "Id of the cluster that an empty data directory founds or joins. A directory that has an id keeps it. Unset: a new \

@@ -45,7 +45,7 @@ pub(super) const SECTION: Section = Section {
             .per_broker()
             .only_per_mechanism()
             .doc("JAAS configuration in Java's form, with the users of PLAIN and the key for GSSAPI: see [authentication.md](../operate/authentication.md)."),
-        string("ringlog.jaas.file").doc("A JAAS file, as Kafka takes it from `-Djava.security.auth.login.config`. Mechanisms without `sasl.jaas.config` take their login module from its section `<listener>.KafkaServer`, or else `KafkaServer`."),
+        string("ringlog.jaas.file").doc("A JAAS file, as Kafka takes it from `-Djava.security.auth.login.config`. Mechanisms without `sasl.jaas.config` take their login module from its section `<listener>.KafkaServer`, or else `KafkaServer`. Its section `Client` has the user for ZooKeeper."),
         password("ringlog.jaas.text").low().doc("The text of such a file, in place of ringlog.jaas.file."),
         string("sasl.kerberos.service.name")
             .per_broker()

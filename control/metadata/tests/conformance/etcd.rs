@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use config::Endpoint;
-use metadata::store::kv::etcd::{EtcdConfig, EtcdTls};
+use metadata::store::kv::etcd::EtcdConfig;
 use metadata::store::shared::SharedConfig;
 use metadata::store::{AppendError, LeadError, MetaLog, OpenError, StoreConfig};
 use reactor::free_port;
@@ -23,7 +23,6 @@ struct Etcd {
     program: PathBuf,
     dir: tempfile::TempDir,
     members: Vec<Member>,
-    scheme: &'static str,
     /// Additional arguments of each server.
     more: Vec<String>,
 }
@@ -36,10 +35,10 @@ struct Member {
 
 impl Etcd {
     fn start(program: &Path, count: usize) -> Etcd {
-        Etcd::start_with(program, count, "http", &[])
+        Etcd::start_with(program, count, &[])
     }
 
-    fn start_with(program: &Path, count: usize, scheme: &'static str, more: &[String]) -> Etcd {
+    fn start_with(program: &Path, count: usize, more: &[String]) -> Etcd {
         let members = (0..count).map(|_| Member {
             client: free_port(),
             peer: free_port(),
@@ -49,7 +48,6 @@ impl Etcd {
             program: program.to_owned(),
             dir: tempfile::tempdir().expect("dir"),
             members: members.collect(),
-            scheme,
             more: more.to_vec(),
         };
         for number in 0..count {
@@ -66,7 +64,7 @@ impl Etcd {
             .map(|(number, member)| format!("m{number}=http://127.0.0.1:{}", member.peer))
             .collect();
         let (client, peer) = (self.members[number].client, self.members[number].peer);
-        let client = format!("{}://127.0.0.1:{client}", self.scheme);
+        let client = format!("http://127.0.0.1:{client}");
         let peer = format!("http://127.0.0.1:{peer}");
         let dir = self.dir.path().join(format!("m{number}"));
         let mut command = Command::new(&self.program);
@@ -257,7 +255,7 @@ async fn goes_on(count: &Cell<u64>, more: u64) {
 fn leader_fails(fail: impl FnOnce(&mut Etcd, usize), heal: impl FnOnce(&mut Etcd, usize)) {
     let program = wanted(PROGRAM);
     let more = ["--heartbeat-interval=50", "--election-timeout=500"].map(str::to_owned);
-    let mut etcd = Etcd::start_with(&program, 3, "http", &more);
+    let mut etcd = Etcd::start_with(&program, 3, &more);
     let test_store = etcd.test_store("/ringlog");
     run(async {
         let (log, follower) = (test_store.open(1).await, test_store.open(2).await);
@@ -457,7 +455,7 @@ fn authentication_in_etcd_can_be_switched_without_an_outage() {
 fn etcd_without_space_rejects_changes_until_it_has_some() {
     let program = wanted(PROGRAM);
     let more = ["--quota-backend-bytes=4000000".to_owned()];
-    let etcd = Etcd::start_with(&program, 1, "http", &more);
+    let etcd = Etcd::start_with(&program, 1, &more);
     etcd.leader();
     let test_store = etcd.test_store("/ringlog");
     run(async {
@@ -550,90 +548,4 @@ fn an_etcd_restored_from_a_members_file_is_the_same_store() {
         log.append(epoch, &[topic(10)]).await.expect("goes on");
         assert_eq!(records(&log).await, (0..11).map(topic).collect::<Vec<_>>());
     });
-}
-
-#[test]
-#[ignore = "needs etcd: cargo xtask test --only conformance"]
-fn etcd_over_tls_knows_its_clients_by_their_certificates() {
-    let program = wanted(PROGRAM);
-    let dir = tempfile::tempdir().expect("dir");
-    let file = |name: &str| dir.path().join(name);
-    certificates(dir.path());
-    let path = |name: &str| file(name).display().to_string();
-    let more = [
-        format!("--cert-file={}", path("server.pem")),
-        format!("--key-file={}", path("server.key")),
-        format!("--trusted-ca-file={}", path("ca.pem")),
-        "--client-cert-auth".to_owned(),
-    ];
-    let mut etcd = Etcd::start_with(&program, 1, "https", &more);
-    let config = EtcdConfig {
-        tls: Some(EtcdTls {
-            ca: file("ca.pem"),
-            identity: Some((file("client.pem"), file("client.key"))),
-        }),
-        ..etcd.config()
-    };
-    let known = test_store(config.clone(), "/ringlog");
-    run(suite::one_member(&known));
-    // a client without a certificate is rejected: it waits as for an unavailable store
-    let stranger = EtcdConfig {
-        tls: Some(EtcdTls {
-            ca: file("ca.pem"),
-            identity: None,
-        }),
-        ..config
-    };
-    let stranger = test_store(stranger, "/ringlog");
-    run(async {
-        let member = stranger.member(3);
-        let opening = stranger.try_open(&member);
-        assert!(reactor::timeout(Duration::from_secs(3), opening).await.is_err());
-    });
-    run(async {
-        let log = known.open(2).await;
-        let epoch = lead(&log).await;
-        // Half a renewal: the certificates read before stay in use, also for a new connection.
-        std::fs::write(file("client.pem"), "-----BEGIN").expect("writes");
-        etcd.server(0).kill();
-        etcd.start_existing(0);
-        log.append(epoch, &[topic(1)]).await.expect("goes on");
-        // All files are new, and the old certificates are no longer valid.
-        certificates(dir.path());
-        etcd.server(0).kill();
-        etcd.start_existing(0);
-        log.append(epoch, &[topic(2)]).await.expect("goes on");
-    });
-}
-
-/// A certificate authority, a server's certificate for 127.0.0.1 and a client's.
-fn certificates(dir: &Path) {
-    let openssl = |arguments: &str| {
-        let output = Command::new("openssl")
-            .current_dir(dir)
-            .args(arguments.split(' '))
-            .output()
-            .expect("openssl");
-        assert!(
-            output.status.success(),
-            "openssl {arguments}: {}",
-            String::from_utf8_lossy(&output.stderr)
-        );
-    };
-    openssl("req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN=ca -keyout ca.key -out ca.pem");
-    for (name, more) in [
-        (
-            "server",
-            "subjectAltName=IP:127.0.0.1\nextendedKeyUsage=serverAuth,clientAuth",
-        ),
-        ("client", "extendedKeyUsage=clientAuth"),
-    ] {
-        std::fs::write(dir.join("more"), format!("basicConstraints=CA:FALSE\n{more}\n")).expect("writes");
-        openssl(&format!(
-            "req -newkey rsa:2048 -nodes -subj /CN={name} -keyout {name}.key -out {name}.csr"
-        ));
-        openssl(&format!(
-            "x509 -req -in {name}.csr -CA ca.pem -CAkey ca.key -CAcreateserial -days 2 -extfile more -out {name}.pem"
-        ));
-    }
 }

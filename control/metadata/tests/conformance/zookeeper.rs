@@ -1,5 +1,7 @@
-//! One ZooKeeper server from Debian's package.
+//! ZooKeeper servers from Debian's package.
 
+use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
@@ -26,16 +28,26 @@ struct ZooKeeper {
     dir: tempfile::TempDir,
     port: u16,
     server: Option<Server>,
+    /// Further lines of its configuration.
+    more: String,
 }
 
 impl ZooKeeper {
     fn start(jar: &Path) -> ZooKeeper {
+        ZooKeeper::start_with(jar, 1, "")
+    }
+
+    fn start_with(jar: &Path, id: usize, more: &str) -> ZooKeeper {
         let mut zookeeper = ZooKeeper {
             jar: jar.to_owned(),
             dir: tempfile::tempdir().expect("dir"),
             port: free_port(),
             server: None,
+            more: more.to_owned(),
         };
+        let data = zookeeper.dir.path().join("data");
+        std::fs::create_dir(&data).expect("creates");
+        std::fs::write(data.join("myid"), id.to_string()).expect("writes");
         zookeeper.start_server();
         zookeeper
     }
@@ -48,7 +60,7 @@ impl ZooKeeper {
             dir.join("data").display(),
             self.port
         );
-        std::fs::write(&config, text).expect("writes");
+        std::fs::write(&config, text + &self.more).expect("writes");
         let mut command = Command::new("java");
         command
             .args(["-Xmx192m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp"])
@@ -56,6 +68,16 @@ impl ZooKeeper {
             .arg("org.apache.zookeeper.server.quorum.QuorumPeerMain")
             .arg(&config);
         self.server = Some(Server::start(&mut command, &dir.join("log")));
+    }
+
+    fn leads(&self) -> bool {
+        let mut said = String::new();
+        let asked = TcpStream::connect(("127.0.0.1", self.port)).and_then(|mut stream| {
+            stream.set_read_timeout(Some(Duration::from_secs(1)))?;
+            stream.write_all(b"srvr")?;
+            stream.read_to_string(&mut said)
+        });
+        asked.is_ok() && said.contains("Mode: leader")
     }
 
     fn test_store(&self, prefix: &str, user: Option<(&str, &str)>) -> TestStore {
@@ -79,6 +101,8 @@ fn test_store(prefix: &str, user: Option<(&str, &str)>, port: impl Fn(i32) -> u1
                 port: port(id),
             }],
             user: user.clone(),
+            protects_znodes: user.is_some(),
+            ..ZooKeeperConfig::default()
         },
         shared: SharedConfig {
             prefix: prefix.clone(),
@@ -299,6 +323,31 @@ fn zookeeper_is_stopped_for_longer_than_a_session() {
         }
         assert_eq!(records(&follower).await, (0..3).map(topic).collect::<Vec<_>>());
         are_registered_again(&test_store, [1, 2]).await;
+    });
+}
+
+/// A leader that has lost its majority still answers reads and syncs. If that confirmed a controller, it would extend sessions while
+/// the other servers let its successor elect new leaders.
+#[test]
+#[ignore = "needs ZooKeeper: cargo xtask test --only conformance"]
+fn a_leader_without_its_majority_confirms_nothing() {
+    let jar = wanted(JAR);
+    let servers = [1, 2].map(|id| format!("server.{id}=127.0.0.1:{}:{}\n", free_port(), free_port()));
+    let more = format!("initLimit=400\nsyncLimit=400\n{}", servers.concat());
+    let mut ensemble = [1, 2].map(|id| ZooKeeper::start_with(&jar, id, &more));
+    run(async {
+        soon(async {
+            while !ensemble[0].leads() {
+                ensemble.reverse();
+                reactor::sleep(Duration::from_millis(50)).await;
+            }
+        })
+        .await;
+        let log = ensemble[0].test_store("/ringlog", None).open(1).await;
+        let epoch = lead(&log).await;
+        soon(async { while !log.is_unchanged(epoch, log.end_offset()).await {} }).await;
+        ensemble[1].server.as_ref().expect("runs").pause();
+        assert!(!soon(log.is_unchanged(epoch, log.end_offset())).await);
     });
 }
 

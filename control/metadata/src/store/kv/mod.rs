@@ -9,7 +9,8 @@
 //!   be. It can be sent again: since each step expects a version, it takes effect at most once.
 //! - **Versions** distinguish the states of an existing key. ZooKeeper counts from 0 again when a key is
 //!   created again, so only keys that are never deleted can guard others.
-//! - **Reads** see every transaction whose outcome this client knows.
+//! - **Reads** see every transaction whose outcome this client knows. Confirmed reads also see those that other
+//!   clients know.
 //! - **Leases** delete their keys when they expire. They are not locks: a client may believe in its lease
 //!   after it has expired.
 //! - **Watches** ([`Watch`]) report every change after a revision, or only that something changed. They also
@@ -18,13 +19,13 @@
 
 #[cfg(feature = "etcd")]
 pub mod etcd;
-#[cfg(any(feature = "etcd", feature = "zookeeper"))]
-mod fallback;
 #[cfg(feature = "simulation")]
 pub mod memory;
 #[cfg(any(feature = "etcd", feature = "zookeeper"))]
 mod tokio_thread;
 mod transaction;
+#[cfg(any(feature = "etcd", feature = "zookeeper"))]
+mod transport;
 mod watch;
 #[cfg(feature = "zookeeper")]
 pub mod zookeeper;
@@ -34,6 +35,8 @@ use std::time::Duration;
 use thiserror::Error;
 
 pub use transaction::{Outcome, Rejection, Step, Transaction};
+#[cfg(any(feature = "etcd", feature = "zookeeper"))]
+pub use transport::{ClientConfig, StoreCertificates};
 pub use watch::{Change, Watch, WatchEvent};
 
 /// Timeout of a call. An etcd member that has lost its leader reports it only after seven seconds, and calls
@@ -51,6 +54,13 @@ pub struct Revision(pub i64);
 
 #[derive(Copy, Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LeaseId(pub i64);
+
+#[derive(Copy, Clone, Debug, PartialEq, Eq)]
+pub struct Lease {
+    pub id: LeaseId,
+    /// As the store has granted it, within its own limits.
+    pub ttl: Duration,
+}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyValue {
@@ -168,6 +178,18 @@ impl Store {
         }
     }
 
+    /// A read that a majority of the store confirms. It costs ZooKeeper a write.
+    pub async fn get_confirmed(&self, key: &str) -> Result<Option<KeyValue>, StoreError> {
+        match *self {
+            #[cfg(feature = "etcd")]
+            Store::Etcd(ref store) => store.get(key).await,
+            #[cfg(feature = "zookeeper")]
+            Store::ZooKeeper(ref store) => store.get_confirmed(key).await,
+            #[cfg(feature = "simulation")]
+            Store::Memory(ref store) => store.get(key).await,
+        }
+    }
+
     /// At most `limit` keys, from the start or the end of the range.
     pub async fn range(&self, range: &KeyRange, order: Order, limit: usize) -> Result<Found, StoreError> {
         match *self {
@@ -218,14 +240,14 @@ impl Store {
         }
     }
 
-    pub async fn grant(&self, ttl: Duration) -> Result<LeaseId, StoreError> {
+    pub async fn grant(&self, ttl: Duration) -> Result<Lease, StoreError> {
         match *self {
             #[cfg(feature = "etcd")]
             Store::Etcd(ref store) => store.grant(ttl).await,
             #[cfg(feature = "zookeeper")]
             Store::ZooKeeper(ref store) => store.grant(ttl).await,
             #[cfg(feature = "simulation")]
-            Store::Memory(ref store) => store.grant(ttl).await,
+            Store::Memory(ref store) => store.grant(ttl).await.map(|id| Lease { id, ttl }),
         }
     }
 

@@ -20,7 +20,7 @@ use crate::store::error::{LogFault, OpenError, ReadError};
 use crate::store::kv::{KeyValue, LeaseId, Order, Store, StoreError, Version};
 use crate::store::meta_log::{Leadership, Member};
 
-/// Entries per read. Each may have nearly a megabyte.
+/// Entries per read. Each may have nearly a megabyte, if an earlier release wrote it.
 const ENTRIES_PER_RANGE: usize = 32;
 /// Size of the latest entries kept in memory for followers in this process. Older ones are read from the
 /// store.
@@ -234,12 +234,12 @@ impl StoreMetaLog {
         let shared = self.shared();
         let log_id = shared.state.borrow().log_id;
         // Read the epoch last: it proves that no later one had begun before this answer.
-        let Ok(Some(head)) = shared.store.get(&shared.keys.log_head()).await else {
+        let Ok(Some(head)) = shared.store.get_confirmed(&shared.keys.log_head()).await else {
             return false;
         };
         let ends_there =
             Head::decode(&head.value).is_ok_and(|head| head.log_id == log_id && head.offset == next);
-        let Ok(Some(epochs)) = shared.store.get(&shared.keys.controller_epoch()).await else {
+        let Ok(Some(epochs)) = shared.store.get_confirmed(&shared.keys.controller_epoch()).await else {
             return false;
         };
         ends_there && Epochs::decode(&epochs.value).is_ok_and(|epochs| epochs.current() == epoch)

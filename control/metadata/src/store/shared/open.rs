@@ -220,11 +220,12 @@ async fn log(store: &Store, keys: &Keys, known: Option<&Position>) -> Result<(He
     Ok((head, epochs))
 }
 
-/// Retries however long the store is away, but not if it rejects us.
+/// A confirmed read: an old value would look like a store that has gone back. Retries however long the store is away, but not if it
+/// rejects us.
 pub(super) async fn read(store: &Store, key: &str) -> Result<Option<KeyValue>, OpenError> {
     let mut backoff = Backoff::default();
     loop {
-        match store.get(key).await {
+        match store.get_confirmed(key).await {
             Ok(found) => return Ok(found),
             Err(error @ StoreError::Unavailable(_)) => backoff.wait(&error).await,
             Err(error @ StoreError::Refused(_)) => return Err(OpenError::Store(error)),

@@ -12,7 +12,7 @@ use super::outage::no_space;
 use super::value::{self, Registration};
 use crate::store::error::{LogFault, OpenError};
 use crate::store::kv::{
-    KeepAlive, LeaseId, Outcome, Rejection, Step, Store, StoreError, Transaction, Version,
+    KeepAlive, Lease, LeaseId, Outcome, Rejection, Step, Store, StoreError, Transaction, Version,
 };
 use crate::store::meta_log::Member;
 
@@ -46,14 +46,16 @@ pub(super) async fn enter(
     member: &Member,
     lease_ttl: Duration,
 ) -> Result<LeaseId, OpenError> {
-    let deadline = reactor::now() + lease_ttl + lease_ttl / 2;
     let mut backoff = Backoff::default();
     let mut lease = grant(store, lease_ttl).await?;
+    // The store has lengthened the other's lease as it has ours.
+    let longest = lease.ttl.max(lease_ttl);
+    let deadline = reactor::now() + longest + longest / 2;
     loop {
-        match attempt(store, keys, member, lease).await? {
-            Attempt::Registered => return Ok(lease),
+        match attempt(store, keys, member, lease.id).await? {
+            Attempt::Registered => return Ok(lease.id),
             Attempt::Occupied(other) if reactor::now() >= deadline => {
-                store.revoke(lease);
+                store.revoke(lease.id);
                 return Err(OpenError::DuplicateBroker {
                     id: member.id,
                     incarnation_id: other.incarnation_id,
@@ -69,7 +71,7 @@ pub(super) async fn enter(
                 );
                 reactor::sleep(lease_ttl / 10).await;
                 if !matches!(
-                    store.keep_alive(lease).await,
+                    store.keep_alive(lease.id).await,
                     Ok(KeepAlive::Alive) | Err(StoreError::Unavailable(_))
                 ) {
                     lease = grant(store, lease_ttl).await?;
@@ -81,7 +83,7 @@ pub(super) async fn enter(
     }
 }
 
-async fn grant(store: &Store, lease_ttl: Duration) -> Result<LeaseId, OpenError> {
+async fn grant(store: &Store, lease_ttl: Duration) -> Result<Lease, OpenError> {
     let mut backoff = Backoff::default();
     let ttl = lease_ttl.max(store.limits().lease_min);
     loop {

@@ -3,19 +3,19 @@
 //! The client's own load balancing over all members is not used: it keeps calling a member that is stopped,
 //! or that has lost its majority. Here the first call without an answer moves all calls to the next member.
 
-use std::error::Error as _;
+use std::error::Error as StdError;
 use std::fmt;
-use std::io;
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
-use etcd_client::{Client, ConnectOptions, Error, KvClient, LeaseClient, TlsOptions, WatchClient};
+use etcd_client::{Client, ConnectOptions, Error, KvClient, LeaseClient, WatchClient};
+use tokio::time::Instant;
 
-use super::EtcdConfig;
-use super::certificates::{Certificates, Pem};
-use crate::store::kv::{CALL_MAX, StoreError, fallback};
+use super::{EtcdConfig, channel};
+use crate::store::kv::transport::{ClientConfig, ConnectError, RELOAD_INTERVAL};
+use crate::store::kv::{CALL_MAX, StoreError};
 
-/// gRPC's status codes as numbers, because tonic is not a direct dependency.
+/// gRPC's status codes.
 pub(super) const INVALID_ARGUMENT: i32 = 3;
 pub(super) const NOT_FOUND: i32 = 5;
 pub(super) const PERMISSION_DENIED: i32 = 7;
@@ -24,16 +24,11 @@ pub(super) const FAILED_PRECONDITION: i32 = 9;
 pub(super) const OUT_OF_RANGE: i32 = 11;
 pub(super) const UNAUTHENTICATED: i32 = 16;
 
-/// HTTP/2 pings detect a stopped member within the sum of both times. Without them, a watch on it would be
-/// silent for ever.
-const PING_INTERVAL: Duration = Duration::from_secs(1);
-const PING_TIMEOUT: Duration = Duration::from_millis(500);
 /// Enough for a range of entries of up to a megabyte each; tonic's default is 4 MiB.
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
 
 pub(super) struct Connection {
     config: EtcdConfig,
-    certificates: Option<Certificates>,
     state: Mutex<State>,
     /// Only one caller connects at a time; the others use its connection.
     connecting: tokio::sync::Mutex<()>,
@@ -43,6 +38,8 @@ struct State {
     client: Option<Client>,
     /// Counts the changes of member, and so selects the endpoint.
     turn: usize,
+    /// When the files of the certificates were last due.
+    looked: Instant,
 }
 
 /// Why a call has failed.
@@ -65,8 +62,8 @@ impl Failure {
 
     /// Whether no member was reached at all.
     fn is_of_network(&self) -> bool {
-        let is_of_tcp = |cause: &String| cause.contains("tcp connect error");
-        matches!(self, Failure::Timeout(_)) || self.causes().iter().any(is_of_tcp)
+        let is_of_tcp = |cause: &(dyn StdError + 'static)| matches!(cause.downcast_ref(), Some(ConnectError::Unreachable(..)));
+        matches!(self, Failure::Timeout(_)) || self.causes().any(is_of_tcp)
     }
 
     /// Whether etcd requires the client to authenticate again.
@@ -84,7 +81,7 @@ impl Failure {
         }
     }
 
-    /// Whether another member would give the same answer.
+    /// Whether another member would give the same answer. A failed precondition is the state of one member: it may be a learner.
     fn is_final(&self) -> bool {
         match self {
             Failure::Etcd(Error::GRpcStatus(_)) => matches!(
@@ -94,7 +91,6 @@ impl Failure {
                         | NOT_FOUND
                         | PERMISSION_DENIED
                         | RESOURCE_EXHAUSTED
-                        | FAILED_PRECONDITION
                         | OUT_OF_RANGE
                         | UNAUTHENTICATED
                 )
@@ -106,27 +102,24 @@ impl Failure {
             Failure::Unknown(_) | Failure::Timeout(_) => false,
         }
     }
-}
 
-impl Failure {
-    /// The error and all its causes. The reason of a failed connection is only in the causes.
-    fn causes(&self) -> Vec<String> {
-        let mut causes = vec![self.to_string()];
-        let mut cause = match self {
+    /// The reason of a failed connection is only in the causes.
+    fn causes(&self) -> impl Iterator<Item = &(dyn StdError + 'static)> {
+        let first = match self {
             Failure::Etcd(Error::GRpcStatus(status)) => status.source(),
             Failure::Etcd(Error::TransportError(error)) => error.source(),
             Failure::Etcd(_) | Failure::Unknown(_) | Failure::Timeout(_) => None,
         };
-        while let Some(error) = cause {
-            causes.push(error.to_string());
-            cause = error.source();
-        }
-        causes
+        std::iter::successors(first, |&cause| cause.source())
     }
 }
 
+/// Shows the deepest cause: the layers above it only say "transport error".
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(cause) = self.causes().last() {
+            return cause.fmt(f);
+        }
         match self {
             Failure::Etcd(Error::GRpcStatus(status)) | Failure::Unknown(Error::GRpcStatus(status)) => {
                 f.write_str(status.message())
@@ -148,17 +141,16 @@ impl From<Failure> for StoreError {
 }
 
 impl Connection {
-    pub(super) fn new(config: EtcdConfig) -> io::Result<Connection> {
-        let certificates = config.tls.clone().map(Certificates::read).transpose()?;
-        Ok(Connection {
+    pub(super) fn new(config: EtcdConfig) -> Connection {
+        Connection {
             config,
-            certificates,
             state: Mutex::new(State {
                 client: None,
                 turn: 0,
+                looked: Instant::now(),
             }),
             connecting: tokio::sync::Mutex::new(()),
-        })
+        }
     }
 
     pub(super) fn kv(client: &Client) -> KvClient {
@@ -200,12 +192,13 @@ impl Connection {
     /// Switches to new certificates while the old connection still works. Calls in progress stay on the old
     /// connection.
     async fn look_at_certificates(&self) {
-        if self.certificates.as_ref().is_none_or(|known| !known.is_due()) {
+        if self.config.tls.is_none() || self.lock().looked.elapsed() < RELOAD_INTERVAL {
             return;
         }
         let Ok(_only) = self.connecting.try_lock() else {
             return;
         };
+        self.lock().looked = Instant::now();
         let turn = self.lock().turn;
         if let Some(client) = self.connect_anew(turn).await {
             let mut state = self.lock();
@@ -219,11 +212,11 @@ impl Connection {
 
     /// Connects with the changed certificates, if there are any and etcd accepts them.
     async fn connect_anew(&self, turn: usize) -> Option<Client> {
-        let certificates = self.certificates.as_ref()?;
+        let certificates = self.config.tls.as_ref()?;
         let changed = certificates.changed()?;
         let connecting = async {
-            let client = self.connect(turn, Some(&changed)).await?;
-            // The client connects on first use. Any answer from etcd itself proves that the connection works.
+            let client = self.connect(turn, Some(&*changed)).await?;
+            // In TLS 1.3, a rejection follows the handshake. Any answer from etcd itself proves that the connection works.
             match client.maintenance_client().status().await {
                 Err(error) if !is_said_by_etcd(&error) => Err(Failure::Etcd(error)),
                 _ => Ok(client),
@@ -231,7 +224,7 @@ impl Connection {
         };
         let failure = match tokio::time::timeout(CALL_MAX, connecting).await {
             Ok(Ok(client)) => {
-                certificates.accept(changed);
+                certificates.accept();
                 return Some(client);
             }
             Ok(Err(failure)) => failure,
@@ -239,8 +232,7 @@ impl Connection {
         };
         // An unavailable store says nothing about the certificates. They will be tried again.
         if !failure.is_of_network() {
-            let why = failure.causes().pop().unwrap_or_default();
-            let _said = certificates.refuse(changed, &why);
+            certificates.reject(&failure.to_string());
         }
         None
     }
@@ -267,8 +259,8 @@ impl Connection {
             if let Some(client) = self.connect_anew(turn).await {
                 return Ok(client);
             }
-            let used = self.certificates.as_ref().map(Certificates::used);
-            match tokio::time::timeout(CALL_MAX, self.connect(turn, used.as_ref())).await {
+            let used = self.config.tls.as_ref().map(|tls| tls.used());
+            match tokio::time::timeout(CALL_MAX, self.connect(turn, used.as_deref())).await {
                 Ok(connected) => connected,
                 Err(_) => Err(Failure::Timeout(CALL_MAX)),
             }
@@ -286,28 +278,21 @@ impl Connection {
         }
     }
 
-    /// Creates a client for the current member. It connects on first use, but a user is authenticated here.
-    async fn connect(&self, turn: usize, pem: Option<&Pem>) -> Result<Client, Failure> {
+    /// Connects to the current member, and authenticates.
+    async fn connect(&self, turn: usize, tls: Option<&ClientConfig>) -> Result<Client, Failure> {
         let endpoints = &self.config.endpoints;
         let Some(endpoint) = endpoints.get(turn % endpoints.len().max(1)) else {
             return Err(Failure::Etcd(Error::InvalidArgs("no endpoint".to_owned())));
         };
-        let scheme = if pem.is_some() { "https" } else { "http" };
-        let mut url = format!("{scheme}://{endpoint}");
-        let mut tls = pem.map(Pem::options);
-        let addresses = fallback::addresses(endpoint).await;
-        // Each round through the members tries their next address.
-        if let Some(index) = (turn / endpoints.len()).checked_rem(addresses.len()) {
-            url = format!("{scheme}://{}", addresses[index]);
-            tls = tls.map(|tls| tls.domain_name(&endpoint.host));
-        }
-        let options = options(tls);
+        let channel = channel::open(endpoint, turn / endpoints.len(), tls).await;
+        let channel = channel.map_err(Failure::Etcd)?;
+        let options = ConnectOptions::new().with_require_leader(true);
         if let Some((name, password)) = &self.config.user {
             let known = options
                 .clone()
                 .with_user(name, password)
                 .with_auto_token_refresh(true);
-            match Client::connect([&url], Some(known)).await {
+            match Client::from_channel(channel.clone(), Some(known)).await {
                 // Users are disabled. Once they are enabled, a call fails, and the next connection authenticates
                 // here.
                 Err(Error::GRpcStatus(status))
@@ -315,7 +300,7 @@ impl Connection {
                 other => return other.map_err(Failure::Etcd),
             }
         }
-        Client::connect([&url], Some(options))
+        Client::from_channel(channel, Some(options))
             .await
             .map_err(Failure::Etcd)
     }
@@ -328,18 +313,6 @@ impl Connection {
     fn lock(&self) -> MutexGuard<'_, State> {
         // why: the lock's holders cannot panic
         self.state.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
-    }
-}
-
-fn options(tls: Option<TlsOptions>) -> ConnectOptions {
-    let options = ConnectOptions::new()
-        .with_connect_timeout(CALL_MAX)
-        .with_keep_alive(PING_INTERVAL, PING_TIMEOUT)
-        .with_keep_alive_while_idle(true)
-        .with_require_leader(true);
-    match tls {
-        Some(tls) => options.with_tls(tls),
-        None => options,
     }
 }
 

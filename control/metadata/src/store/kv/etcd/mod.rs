@@ -1,7 +1,7 @@
 //! etcd through its v3 API. The comments at the constants state the measurements behind them, and which etcd
 //! behaviour they avoid.
 
-mod certificates;
+mod channel;
 mod connection;
 mod watch;
 
@@ -16,11 +16,11 @@ use etcd_client::{
 use reactor::mailbox;
 
 use super::tokio_thread::TokioThread;
+use super::transport::transfer_time;
 use super::{
-    CALL_MAX, Found, KeepAlive, KeyRange, KeyValue, LeaseId, Limits, Order, Outcome, Rejection, Revision,
+    CALL_MAX, Found, KeepAlive, KeyRange, KeyValue, Lease, StoreCertificates, LeaseId, Limits, Order, Outcome, Rejection, Revision,
     Step, StoreError, Transaction, Version, WatchEvent,
 };
-pub use certificates::EtcdTls;
 use config::Endpoint;
 use connection::{Connection, Failure};
 
@@ -34,8 +34,6 @@ pub(super) const LIMITS: Limits = Limits {
 
 /// A range may take long, but HTTP/2's keep-alive detects a dead endpoint within 1.5 s.
 const RANGE_MAX: Duration = Duration::from_secs(10);
-/// Slowest link on which the largest value still arrives in time.
-const BYTES_PER_SECOND_MIN: usize = 512 << 10;
 
 /// Required since etcd 3.4.42, 3.5.28 and 3.6.9.
 const NO_COMPACTION: &str = "only users with the role root may compact etcd's history. Start etcd with --auto-compaction-retention 1, or \
@@ -45,10 +43,10 @@ const NO_COMPACTION: &str = "only users with the role root may compact etcd's hi
 const QUEUE_MAX: usize = 256;
 
 /// etcd's addresses, and our identity.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone)]
 pub struct EtcdConfig {
     pub endpoints: Vec<Endpoint>,
-    pub tls: Option<EtcdTls>,
+    pub tls: Option<Arc<dyn StoreCertificates>>,
     /// Name and password.
     pub user: Option<(String, String)>,
 }
@@ -71,10 +69,10 @@ pub struct EtcdStore {
 }
 
 impl EtcdStore {
-    /// Starts the client and reads its certificates, without connecting.
+    /// Starts the client without connecting.
     pub fn start(config: EtcdConfig) -> io::Result<EtcdStore> {
         Ok(EtcdStore {
-            connection: Arc::new(Connection::new(config)?),
+            connection: Arc::new(Connection::new(config)),
             thread: TokioThread::start("etcd")?,
         })
     }
@@ -141,7 +139,7 @@ impl EtcdStore {
                 }
             }
             let txn = Txn::new().when(compares).and_then(operations);
-            let within = CALL_MAX + Duration::from_secs((bytes / BYTES_PER_SECOND_MIN) as u64);
+            let within = CALL_MAX + transfer_time(bytes);
             let send = async |mut client: etcd_client::KvClient| client.txn(txn).await;
             match connection.call(within, Connection::kv, send).await {
                 Ok(response) if !response.succeeded() => Outcome::Refused,
@@ -189,13 +187,13 @@ impl EtcdStore {
         self.thread.call(call).await?
     }
 
-    pub(super) async fn grant(&self, ttl: Duration) -> Result<LeaseId, StoreError> {
+    pub(super) async fn grant(&self, ttl: Duration) -> Result<Lease, StoreError> {
         let connection = Arc::clone(&self.connection);
         let seconds = i64::try_from(ttl.as_millis().div_ceil(1000)).unwrap_or(i64::MAX);
         let call = async move {
             let grant = async |mut client: etcd_client::LeaseClient| client.grant(seconds, None).await;
             let response = connection.call(CALL_MAX, Connection::lease, grant).await?;
-            Ok(LeaseId(response.id()))
+            Ok(Lease { id: LeaseId(response.id()), ttl: Duration::from_secs(response.ttl().unsigned_abs()) })
         };
         self.thread.call(call).await?
     }
@@ -269,6 +267,10 @@ fn outcome_of(failure: Failure) -> Outcome {
         Some(connection::NOT_FOUND) if message.contains("lease") => Outcome::LeaseLost,
         Some(connection::RESOURCE_EXHAUSTED) if message.contains("space") => Outcome::NoSpace(message),
         Some(connection::INVALID_ARGUMENT) if message.contains("too large") => {
+            Outcome::Rejected(Rejection::TooLarge)
+        }
+        // gRPC's own limit, which is 512 KiB above etcd's.
+        Some(connection::RESOURCE_EXHAUSTED) if message.contains("larger than max") => {
             Outcome::Rejected(Rejection::TooLarge)
         }
         Some(connection::PERMISSION_DENIED) => Outcome::Rejected(Rejection::Denied(message)),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use etcd_client::{Event, EventType, WatchOptions, WatchResponse};
 use reactor::mailbox::{Full, Sender};
 
-use super::connection::Connection;
+use super::connection::{Connection, Failure};
 use super::key_value;
 use crate::store::kv::{CALL_MAX, Change, KeyRange, Revision, WatchEvent};
 
@@ -44,15 +44,15 @@ async fn follow(
         connection.move_on(turn);
         Some(WatchEvent::Lost(why))
     };
-    let options = WatchOptions::new()
-        .with_range(range.to)
-        .with_start_revision(after.0.saturating_add(1));
+    // Begin with a revision that exists. Since 3.5.22, etcd ignores requests for progress before the start revision, so an idle watch
+    // would count as silent.
+    let options = WatchOptions::new().with_range(range.to).with_start_revision(after.0);
     let mut client = Connection::watch(&client);
     // Opening waits for the server's first message, and would hang on a stopped server.
     let opened = tokio::time::timeout(CALL_MAX, client.watch(range.from, Some(options))).await;
     let stream = match opened {
         Ok(Ok(stream)) => stream,
-        Ok(Err(error)) => return lost(error.to_string()),
+        Ok(Err(error)) => return lost(Failure::Etcd(error).to_string()),
         Err(_) => return lost("the watch was not opened in time".to_owned()),
     };
     // The watch lives as long as both halves.
@@ -71,16 +71,16 @@ async fn follow(
                 }
                 match tokio::time::timeout(CALL_MAX, requests.request_progress()).await {
                     Ok(Ok(())) => continue,
-                    Ok(Err(error)) => return lost(error.to_string()),
+                    Ok(Err(error)) => return lost(Failure::Etcd(error).to_string()),
                     Err(_) => return lost("the watch accepts no requests".to_owned()),
                 }
             }
         };
         heard = tokio::time::Instant::now();
         let event = match response {
-            Ok(Some(response)) => event_of(&response),
+            Ok(Some(response)) => event_of(&response, after),
             Ok(None) => return lost("the stream has ended".to_owned()),
-            Err(error) => return lost(error.to_string()),
+            Err(error) => return lost(Failure::Etcd(error).to_string()),
         };
         let ends = matches!(event, Some(WatchEvent::Compacted | WatchEvent::Lost(_)));
         match event {
@@ -96,7 +96,7 @@ async fn follow(
     }
 }
 
-fn event_of(response: &WatchResponse) -> Option<WatchEvent> {
+fn event_of(response: &WatchResponse, after: Revision) -> Option<WatchEvent> {
     // Only the revision shows it: the reason is empty.
     if response.compact_revision() > 0 {
         return Some(WatchEvent::Compacted);
@@ -111,7 +111,8 @@ fn event_of(response: &WatchResponse) -> Option<WatchEvent> {
         let revision = response.header().map_or(0, |header| header.revision());
         return Some(WatchEvent::Progress(Revision(revision)));
     }
-    let changes: Option<Vec<Change>> = response.events().iter().map(change).collect();
+    let is_new = |event: &&Event| event.kv().is_none_or(|found| found.mod_revision() > after.0);
+    let changes: Option<Vec<Change>> = response.events().iter().filter(is_new).map(change).collect();
     // a key in our folder that is not text
     Some(changes.map_or(WatchEvent::Touched, WatchEvent::Changes))
 }
