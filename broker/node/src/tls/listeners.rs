@@ -232,7 +232,7 @@ fn server(settings: &ListenerTls, files: &Files) -> Result<(TlsServer, Vec<Descr
 }
 
 pub(super) fn describe_all(identity: Option<&Identity>, trusted: Option<&[CertificateDer<'static>]>) -> Vec<Described> {
-    let own = describe("keystore", identity.map_or(&[], |identity| &identity.chain));
+    let own = describe("keystore", identity.map(|identity| &identity.chain[..]).unwrap_or_default());
     own.chain(describe("truststore", trusted.unwrap_or_default())).collect()
 }
 

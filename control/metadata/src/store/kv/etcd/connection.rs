@@ -62,7 +62,7 @@ impl Failure {
 
     /// Whether no member was reached at all.
     fn is_of_network(&self) -> bool {
-        let is_of_tcp = |cause: &(dyn StdError + 'static)| matches!(cause.downcast_ref(), Some(ConnectError::Unreachable(..)));
+        let is_of_tcp = |cause: &(dyn StdError + 'static)| matches!(cause.downcast_ref::<ConnectError>(), Some(ConnectError::Unreachable(..)));
         matches!(self, Failure::Timeout(_)) || self.causes().any(is_of_tcp)
     }
 
@@ -118,7 +118,7 @@ impl Failure {
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(cause) = self.causes().last() {
-            return cause.fmt(f);
+            return write!(f, "{cause}");
         }
         match self {
             Failure::Etcd(Error::GRpcStatus(status)) | Failure::Unknown(Error::GRpcStatus(status)) => {

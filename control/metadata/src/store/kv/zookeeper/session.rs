@@ -115,7 +115,7 @@ impl Session {
     async fn keep(self: Arc<Self>) {
         let mut ticket = SessionTicket::request(self.timeout_ms);
         let mut heard = Instant::now();
-        let mut failures = 0;
+        let mut failures: usize = 0;
         loop {
             let turn = self.turn.fetch_add(1, Ordering::Relaxed);
             let ended = match self.connect(turn, &ticket).await {
@@ -129,7 +129,7 @@ impl Session {
                     ended
                 }
             };
-            let has_tried_all = failures > 0 && failures % self.config.endpoints.len().max(1) == 0;
+            let has_tried_all = failures > 0 && failures.is_multiple_of(self.config.endpoints.len().max(1));
             let is_over = match ended {
                 Ended::SessionOver | Ended::Rejected(_) => true,
                 _ if ticket.id == 0 => has_tried_all,
