@@ -19,6 +19,8 @@ from wire import Wire
 
 LOCAL = "IP:127.0.0.1"
 SMALL_LIMIT = 128 << 10
+# ZooKeeper's TLS needs Netty, and the manifest of Debian's jar lacks these parts.
+NETTY_PARTS = ["codec", "resolver", "transport-native-unix-common"]
 NEW_ONES_FAIL = "the old ones stay in use"
 NEW_ONES_WORK = "the new ones are in use"
 
@@ -46,6 +48,7 @@ class OwnZooKeeper(ZooKeeper):
 
     def command(self, member):
         java, *line = super().command(member)
+        line[line.index("-cp") + 1] += "".join(f":/usr/share/java/netty-{part}.jar" for part in NETTY_PARTS)
         line[-1].write_text(line[-1].read_text() + "".join(f"{more}\n" for more in self.lines))
         return [java, *(f"-D{name}={value}" for name, value in self.properties.items()), *line]
 
