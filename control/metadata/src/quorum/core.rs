@@ -1,10 +1,12 @@
 //! One replica of the metadata log.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use reactor::Instant;
 use types::{BrokerId, ControllerEpoch, Offset};
 
+use super::addresses::Reached;
 use super::event::{Action, Event, NoAnswer, RequestId};
 use super::founding::{Founding, LostDisks};
 use super::log_view::LogView;
@@ -63,6 +65,7 @@ pub struct Core {
     pub(super) voted: Option<ReplicaKey>,
     pub(super) leader: Option<BrokerId>,
     pub(super) leader_endpoint: Option<Endpoint>,
+    pub(super) reached: BTreeMap<BrokerId, Reached>,
     pub(super) log: LogView,
     pub(super) high_watermark: Offset,
     pub(super) role: Role,
@@ -99,6 +102,7 @@ impl Core {
             voted: state.voted.filter(|_| known),
             leader: None,
             leader_endpoint: None,
+            reached: BTreeMap::new(),
             high_watermark: log.snapshot().map_or(Offset::ZERO, |id| id.end_offset),
             log,
             role: Role::Resigned { deadline: now },
@@ -406,19 +410,5 @@ impl Core {
         (!self.is_newcomer || planted::is(Bug::NewcomerVotes))
             && knows_voters
             && self.log.voters.may_be_voter(&self.node, self.high_watermark)
-    }
-
-    /// The endpoint of a replica's control thread, from its messages or from the voter sets.
-    pub fn endpoint_of(&self, id: BrokerId) -> Option<Endpoint> {
-        let learned = self.leader_endpoint.clone().filter(|_| self.leader == Some(id));
-        let listed = || self.voters().get(id).map(|voter| voter.endpoint.clone());
-        let first = || {
-            self.log
-                .voters
-                .initial()
-                .get(id)
-                .map(|voter| voter.endpoint.clone())
-        };
-        learned.or_else(listed).or_else(first)
     }
 }

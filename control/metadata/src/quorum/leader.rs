@@ -461,10 +461,7 @@ impl Core {
     fn tell_voters(&mut self, now: Instant) {
         let interval = self.timers.begin_epoch();
         let others: Vec<ReplicaKey> = self.other_voters().collect();
-        let endpoint = self
-            .voters()
-            .get(self.node.id)
-            .map(|voter| voter.endpoint.clone());
+        let endpoint = self.endpoint_of(self.node.id);
         let Role::Leader(leading) = &mut self.role else {
             return;
         };

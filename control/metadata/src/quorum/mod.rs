@@ -18,6 +18,7 @@
 //! logs that have the same (offset, epoch) are equal up to there. A committed record is in the log of every
 //! later leader. Records below the high watermark are the same on every replica.
 
+mod addresses;
 mod admin;
 mod core;
 mod describe;

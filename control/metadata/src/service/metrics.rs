@@ -3,6 +3,7 @@
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
+use config::Endpoint;
 use reactor::sync::lock;
 
 use super::elections::Elections;
@@ -27,6 +28,7 @@ pub struct ControlMetrics {
     voters: AtomicI64,
     voter_ids: Mutex<Vec<BrokerId>>,
     store: Mutex<&'static str>,
+    wrong_address: Mutex<Option<Endpoint>>,
 }
 
 impl Default for ControlMetrics {
@@ -43,6 +45,7 @@ impl Default for ControlMetrics {
             voters: AtomicI64::new(-1),
             voter_ids: Mutex::default(),
             store: Mutex::default(),
+            wrong_address: Mutex::default(),
         }
     }
 }
@@ -117,6 +120,15 @@ impl ControlMetrics {
 
     pub(super) fn set_voter_ids(&self, ids: Vec<BrokerId>) {
         *lock(&self.voter_ids) = ids;
+    }
+
+    /// This broker's address as a voter in the metadata log, if it does not answer there.
+    pub fn wrong_address(&self) -> Option<Endpoint> {
+        lock(&self.wrong_address).clone()
+    }
+
+    pub(super) fn set_wrong_address(&self, address: Option<Endpoint>) {
+        *lock(&self.wrong_address) = address;
     }
 
     pub(super) fn set_controller(&self, known: Option<&Leadership>) {

@@ -76,6 +76,7 @@ impl StoreWatch {
             self.endpoints = state.relocation.store().endpoints();
             self.metrics.set_voters(state.log().voters_answering());
             self.metrics.set_voter_ids(state.log().voters());
+            self.metrics.set_wrong_address(state.log().wrong_address());
             self.update(state.log().obstacle().as_deref()).await;
             reactor::sleep(CHECK_INTERVAL).await;
         }

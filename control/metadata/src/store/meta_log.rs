@@ -487,6 +487,14 @@ impl MetaLog {
         }
     }
 
+    /// This member's address as a voter, if it does not answer there.
+    pub fn wrong_address(&self) -> Option<Endpoint> {
+        match self {
+            MetaLog::Embedded(_) | MetaLog::Shared(_) => None,
+            MetaLog::Quorum(log) => log.wrong_address(),
+        }
+    }
+
     /// The records that an empty cluster was formatted with, if any.
     pub fn bootstrap_records(&self) -> Result<Option<Vec<Record>>, OpenError> {
         match self {

@@ -17,7 +17,7 @@ use net::message::{decode_request, encode_response};
 use net::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use types::ErrorCode;
 
-use super::voter_changes::{RaftVoterRequest, answered};
+use super::voter_changes::{CHANGE_TIMEOUT, RaftVoterRequest, answered};
 use super::{Meeting, Replica, asks, describe, responses};
 use crate::cluster::connection_pool::{QUORUM_TIMEOUT, ask_voter};
 use crate::cluster::control_channel::ControllerApis;
@@ -182,9 +182,6 @@ async fn describe_quorum(
         },
     }
 }
-
-/// Longer than the leader waits until the new voters have committed a change (5 s).
-const CHANGE_TIMEOUT: Duration = Duration::from_secs(6);
 
 async fn change<T: RaftVoterRequest>(replica: &Replica, asked: &Asked) -> Option<Bytes>
 where

@@ -8,13 +8,14 @@ use std::time::Duration;
 use config::Endpoint;
 use futures_util::future::LocalBoxFuture;
 use kafka_protocol::protocol::Request as Message;
-use metadata::quorum::{NoAnswer, Refusal, Request, Response};
+use metadata::quorum::{NoAnswer, Refusal, Request, Response, Voter};
 use metadata::store::kraft::{QuorumNetwork, QuorumPeers, QuorumServer};
 use net::client::ClientError;
 use reactor::Instant;
 
+use super::voter_changes::{CHANGE_TIMEOUT, update};
 use super::{Meeting, Replica, asks, describe, responses};
-use crate::cluster::connection_pool::{ConnectionPool, Purpose};
+use crate::cluster::connection_pool::{ConnectionPool, Purpose, ask_voter};
 use crate::cluster::connector::Connector;
 
 /// A rejected replica tries again several times a second.
@@ -47,6 +48,7 @@ pub fn peers(connector: &Connector) -> Rc<dyn QuorumPeers> {
 struct WirePeers {
     /// The replica that asks.
     own: Option<QuorumServer>,
+    connector: Connector,
     connections: Rc<ConnectionPool>,
     warned_at: Rc<Cell<Option<Instant>>>,
 }
@@ -73,12 +75,23 @@ impl QuorumPeers for WirePeers {
             answer.filter(|_| is_current).ok_or(NoAnswer::Lost)
         })
     }
+
+    fn update_voter(&self, to: &Endpoint, voter: Voter) -> LocalBoxFuture<'static, bool> {
+        let (peers, to) = (self.clone(), to.clone());
+        Box::pin(async move {
+            let request = update(peers.cluster_id(), &voter);
+            // On a connection of its own, because votes would wait behind the commit.
+            let answer = ask_voter(&to, &peers.connector, CHANGE_TIMEOUT, &request).await;
+            answer.is_ok_and(|response| response.error_code == 0)
+        })
+    }
 }
 
 impl WirePeers {
     fn new(own: Option<QuorumServer>, connector: &Connector) -> WirePeers {
         WirePeers {
             own,
+            connector: connector.clone(),
             connections: Rc::new(ConnectionPool::new(connector.clone())),
             warned_at: Rc::default(),
         }

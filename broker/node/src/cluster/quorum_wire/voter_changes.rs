@@ -1,6 +1,9 @@
 //! AddRaftVoter, RemoveRaftVoter, UpdateRaftVoter (KIP-853).
 
+use std::time::Duration;
+
 use config::Endpoint;
+use kafka_protocol::messages::update_raft_voter_request::Listener;
 use kafka_protocol::messages::{
     AddRaftVoterRequest, AddRaftVoterResponse, RemoveRaftVoterRequest, RemoveRaftVoterResponse,
     UpdateRaftVoterRequest, UpdateRaftVoterResponse,
@@ -12,7 +15,11 @@ use types::ErrorCode;
 use types::{BrokerId, DirectoryId};
 use uuid::Uuid;
 
+use super::LISTENER;
 use super::mapping::change_code;
+
+/// Longer than the leader waits until the new voters have committed a change (5 s).
+pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// The common part of the three requests.
 pub trait RaftVoterRequest: kafka_protocol::protocol::Request {
@@ -30,6 +37,19 @@ pub(super) fn answered<T: RaftVoterRequest>(outcome: Result<(), ChangeError>) ->
         Ok(()) => T::response(ErrorCode::None, None),
         Err(error) => T::response(change_code(&error), Some(error.to_string())),
     }
+}
+
+/// The request with which a voter reports its address.
+pub(super) fn update(cluster_id: Option<String>, voter: &Voter) -> UpdateRaftVoterRequest {
+    let listener = Listener::default()
+        .with_name(text(LISTENER))
+        .with_host(text(voter.endpoint.host.as_str()))
+        .with_port(voter.endpoint.port);
+    UpdateRaftVoterRequest::default()
+        .with_cluster_id(cluster_id.map(text))
+        .with_voter_id(voter.key.id.0)
+        .with_voter_directory_id(voter.key.directory.0)
+        .with_listeners(vec![listener])
 }
 
 fn key(id: i32, directory: Uuid) -> ReplicaKey {

@@ -20,6 +20,7 @@ use super::disk_task::Op;
 use super::files::{self, Files};
 use super::identity::Identity;
 use super::network::{ChangeOutcome, QuorumPeers};
+use super::own_address::AddressCheck;
 use super::pending::{AppendOutcome, PendingAppend, append_outcome};
 use super::{election_state, encode};
 use crate::quorum::{
@@ -30,7 +31,6 @@ use crate::record::Record;
 use crate::store::batch;
 use crate::store::error::{AppendError, LogFault};
 use crate::store::meta_log::{Appended, Leadership, Member, SnapshotId};
-use config::Endpoint;
 use types::{BrokerId, ControllerEpoch};
 
 /// Bytes of log per answer; a batch is at most about this large.
@@ -59,6 +59,7 @@ pub(super) struct Host {
     pub(super) fault: RefCell<Option<LogFault>>,
     pub(super) contacts: Contacts,
     pub(super) disk_space: DiskSpace,
+    pub(super) address_check: AddressCheck,
     not_before: Cell<Instant>,
     next_request: Cell<u64>,
     asked: RefCell<BTreeMap<RequestId, oneshot::Sender<Response>>>,
@@ -88,6 +89,7 @@ impl Host {
             fault: RefCell::new(None),
             contacts,
             disk_space: DiskSpace::default(),
+            address_check: AddressCheck::default(),
             not_before: Cell::new(Instant::default()),
             next_request: Cell::new(0),
             asked: RefCell::default(),
@@ -346,31 +348,40 @@ impl Host {
         self.queued.notify_waiters();
     }
 
+    /// The core gets every answer, as it would those of a duplicated request. It learns of a failure if all endpoints fail.
     fn ask(&self, to: BrokerId, request: Request) {
         let own = self.own.clone();
-        let endpoint: Option<Endpoint> = self.core.borrow().endpoint_of(to);
-        let asked = match (self.peers.get(), &endpoint) {
-            (Some(peers), Some(endpoint)) => Some(peers.ask(endpoint, request.clone())),
-            _ => None,
-        };
+        let endpoints = self.core.borrow().endpoints_to_ask(to);
+        let asked = endpoints.into_iter().filter_map(|endpoint| {
+            let answer = self.peers.get()?.ask(&endpoint, request.clone());
+            Some((endpoint, answer))
+        });
+        let asked = Vec::from_iter(asked);
         reactor::spawn(async move {
-            let outcome = match asked {
-                Some(asked) => reactor::timeout(ASK_MAX, asked)
-                    .await
-                    .unwrap_or(Err(NoAnswer::Lost)),
-                None => Err(NoAnswer::Lost),
-            };
-            let Some(host) = own.upgrade() else {
-                return;
-            };
-            host.step(match outcome {
-                Ok(response) => Event::Answered {
+            let deliveries = asked.into_iter().map(async |(endpoint, answer)| {
+                let outcome = reactor::timeout(ASK_MAX, answer).await;
+                let outcome = outcome.unwrap_or(Err(NoAnswer::Lost));
+                let host = own.upgrade().ok_or(NoAnswer::Lost)?;
+                host.core
+                    .borrow_mut()
+                    .note_endpoint(to, &endpoint, &request, outcome.as_ref().ok());
+                host.step(Event::Answered {
                     from: to,
-                    request,
-                    response,
-                },
-                Err(why) => Event::Unanswered { to, request, why },
+                    request: request.clone(),
+                    response: outcome?,
+                });
+                Ok::<(), NoAnswer>(())
             });
+            let outcomes = reactor::join_all(deliveries).await;
+            if let Some(host) = own.upgrade().filter(|_| outcomes.iter().all(Result::is_err)) {
+                let is_gone = !outcomes.is_empty() && !outcomes.contains(&Err(NoAnswer::Lost));
+                let why = if is_gone {
+                    NoAnswer::Refused
+                } else {
+                    NoAnswer::Lost
+                };
+                host.step(Event::Unanswered { to, request, why });
+            }
         })
         .detach();
     }

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use futures_util::future::LocalBoxFuture;
 
 use super::network::{QuorumNetwork, QuorumPeers, QuorumServer};
-use crate::quorum::{NoAnswer, Request, Response};
+use crate::quorum::{NoAnswer, Request, Response, UpdateVoter, Voter, VoterChange};
 use config::Endpoint;
 
 /// How requests to and from an isolated replica fail.
@@ -74,6 +74,17 @@ impl QuorumPeers for LocalPeers {
             // the request has taken effect, but the answer is lost
             pass(from, to, NoAnswer::Lost).await?;
             answer.ok_or(NoAnswer::Lost)
+        })
+    }
+
+    fn update_voter(&self, to: &Endpoint, voter: Voter) -> LocalBoxFuture<'static, bool> {
+        let (from, to) = (self.port, to.port);
+        Box::pin(async move {
+            let change = VoterChange::Update(UpdateVoter { voter });
+            let Some(server) = SERVERS.with_borrow(|servers| servers.get(&to).cloned()) else {
+                return false;
+            };
+            pass(from, to, NoAnswer::Refused).await.is_ok() && server.change_voters(change).await.is_ok()
         })
     }
 }

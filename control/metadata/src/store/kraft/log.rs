@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::Endpoint;
 use reactor::Task;
 use types::{BrokerId, ControllerEpoch, DirectoryId, Offset};
 
@@ -49,7 +50,7 @@ pub struct QuorumMetaLog(Rc<Open>);
 struct Open {
     host: Rc<Host>,
     election: Duration,
-    tasks: [Task<()>; 2],
+    tasks: [Task<()>; 3],
 }
 
 impl Drop for Open {
@@ -94,6 +95,7 @@ impl QuorumMetaLog {
         let tasks = [
             reactor::spawn(Host::watch_time(Rc::downgrade(&host))),
             reactor::spawn(Host::write_queue(Rc::downgrade(&host))),
+            reactor::spawn(Host::keep_address(Rc::downgrade(&host))),
         ];
         let election = config.timers.election + config.timers.fetch;
         let log = QuorumMetaLog(Rc::new(Open {
@@ -156,6 +158,11 @@ impl QuorumMetaLog {
     /// The number of voters that answer, and of all voters; `None` if another member leads.
     pub fn voters_answering(&self) -> Option<(usize, usize)> {
         self.host().voters_answering()
+    }
+
+    /// This voter's address in the log, if it does not answer there.
+    pub fn wrong_address(&self) -> Option<Endpoint> {
+        self.host().wrong_address()
     }
 
     /// See [`crate::store::MetaLog::majority_silence`].

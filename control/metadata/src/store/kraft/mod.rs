@@ -20,6 +20,7 @@ mod identity;
 mod local_network;
 mod log;
 mod network;
+mod own_address;
 mod pending;
 mod survivor;
 mod voters_record;

@@ -9,7 +9,7 @@ use futures_util::future::LocalBoxFuture;
 use super::contacts::Leaderless;
 use super::host::Host;
 use super::identity::Offer;
-use crate::quorum::{ChangeError, Description, NoAnswer, Request, Response, VoterChange};
+use crate::quorum::{ChangeError, Description, NoAnswer, Request, Response, Voter, VoterChange};
 use crate::store::meta_log::Leadership;
 use config::Endpoint;
 use types::BrokerId;
@@ -18,6 +18,9 @@ use types::BrokerId;
 /// the leader must not delay others.
 pub trait QuorumPeers: 'static {
     fn ask(&self, to: &Endpoint, request: Request) -> LocalBoxFuture<'static, Result<Response, NoAnswer>>;
+
+    /// Asks the leader at `to` to write a voter's new address. Returns whether the change is committed.
+    fn update_voter(&self, to: &Endpoint, voter: Voter) -> LocalBoxFuture<'static, bool>;
 }
 
 /// Opens the network on the control thread, and passes requests of other replicas to `server`.

@@ -18,6 +18,7 @@ use config::Endpoint;
 
 mod formatted;
 mod full_disk;
+mod moves;
 mod rebuild;
 
 /// Long enough for a slow machine and the waits of [`timers`].
