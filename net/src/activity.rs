@@ -43,6 +43,12 @@ pub enum Question {
     Clock,
     /// Gets the id of each impaired broker, with the cause as text. Needs DESCRIBE on the cluster.
     Impairments,
+    /// Gets the broker's address as a voter in the metadata log if it does not answer there, or `null`. Needs DESCRIBE on the cluster.
+    WrongAddress,
+    /// Gets a [`config::SettingsComparison`] of all live brokers. Needs DESCRIBE_CONFIGS on the cluster.
+    Settings,
+    /// Gets a [`LogPage`](crate::metadata_log::LogPage) that begins at this offset. Needs CLUSTER_ACTION, as a fetch of that log does.
+    MetadataLog { from: i64 },
     /// Gets an [`Unread`](crate::lag::Unread) for each cursor, or `null` if the broker does not lead the partition. Topics without
     /// DESCRIBE get `null`, too.
     Unread { cursors: Vec<Cursor>, lookup: Lookup },

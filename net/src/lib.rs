@@ -38,6 +38,7 @@ pub mod lag;
 pub mod listener;
 pub mod member_proof;
 pub mod message;
+pub mod metadata_log;
 pub mod pipeline;
 pub mod produce;
 pub mod registry;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use config::BrokerConfig;
 use metadata::acl::Authorizer;
-use metadata::service::{ControlMetrics, Session};
+use metadata::service::{ControlMetrics, LogReader, Session};
 use metadata::store::ClusterSecret;
 use types::BrokerId;
 use uuid::Uuid;
@@ -37,6 +37,7 @@ pub struct Node {
     pub log_dirs: Arc<LogDirs>,
     pub session: Arc<Session>,
     pub control: Arc<ControlMetrics>,
+    pub metadata_log: LogReader,
     pub listeners: Listeners,
     pub backend: ShardBackends,
     /// Limits on client connections.

@@ -1,5 +1,6 @@
 //! The data with which this broker registers at the controller.
 
+use metadata::broker_settings;
 use metadata::controller::{FEATURE_RANGES, PreviousShutdown, REMOTE_VERSION_FEATURE};
 use metadata::record::{BrokerEndpoint, FeatureRange};
 use metadata::service::{CONTROL_LISTENER, INCARNATIONS_FEATURE, Registration};
@@ -35,6 +36,9 @@ pub fn of(node: &Node, directories: &Directories, incarnations: Option<Incarnati
         max_supported_version: 1,
         ..FeatureRange::default()
     });
+    let settings_feature = incarnations
+        .is_some()
+        .then(|| broker_settings::feature(&node.config, &node.cluster_id));
     Registration {
         endpoints: endpoints(node),
         features: FEATURE_RANGES
@@ -50,6 +54,7 @@ pub fn of(node: &Node, directories: &Directories, incarnations: Option<Incarnati
             )
             .chain(transition::features(&node.config))
             .chain(incarnations_feature)
+            .chain(settings_feature)
             .collect(),
         rack: node.config.rack.clone(),
         log_dirs: directories.online_ids(),

@@ -315,6 +315,7 @@ async fn run_under<G>(
         cluster_id: directories.cluster_id().to_owned(),
         session: session.clone(),
         control: metrics,
+        metadata_log: started.log_reader,
         log_dirs: directories.set().clone(),
         listeners: Listeners::default(),
         backend: ShardBackends::default(),

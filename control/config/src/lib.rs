@@ -18,6 +18,7 @@
 //! dangerous.
 
 mod admin;
+mod agreement;
 mod alter;
 mod authorization;
 mod balance;
@@ -86,6 +87,7 @@ mod voters;
 mod zookeeper;
 
 pub use admin::{ADMIN_LISTENER, AdminSecurity};
+pub use agreement::{SettingDifference, SettingValue, SettingsComparison, comparable_override};
 pub use alter::{Change, Resource, Write};
 pub use authorization::{Authorization, super_users};
 pub use balance::{

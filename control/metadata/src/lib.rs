@@ -5,6 +5,7 @@
 //! disk, time and chance through `reactor`.
 
 pub mod acl;
+pub mod broker_settings;
 pub mod client_quota;
 pub mod controller;
 pub mod delegation_token;

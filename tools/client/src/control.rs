@@ -3,13 +3,17 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use config::SettingsComparison;
 use kafka_protocol::messages::{
     ApiVersionsRequest, ApiVersionsResponse, DescribeClusterRequest, DescribeClusterResponse,
 };
+use net::activity::{self, Question};
 use net::client::{Client, ClientError};
 use net::control_state::{ControlState, TAG};
+use net::metadata_log::LogPage;
+use types::ErrorCode;
 
-use super::{AskError, Cluster, refused, text};
+use super::{AskError, Cluster, refused, retry, text};
 
 /// For the controller, which may be the one that does not answer: what another broker knows is told then.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -55,6 +59,41 @@ impl Cluster {
         let answer = self.ask_any(&request).await?;
         refused("versions", answer.error_code, None)?;
         Ok(answer)
+    }
+
+    /// Some committed records of the metadata log, from offset `from` on. Needs CLUSTER_ACTION, and no controller.
+    #[reactor::boxed(?Send)]
+    pub async fn metadata_log(&self, from: i64) -> Result<LogPage, AskError> {
+        const WHAT: &str = "the metadata log";
+        let answer = self
+            .ask_about_cluster(WHAT, &Question::MetadataLog { from })
+            .await?;
+        activity::decode(&answer).ok_or(AskError::NotShown(WHAT))
+    }
+
+    /// The settings that must agree, and differ between live brokers. Needs DESCRIBE_CONFIGS on the cluster.
+    #[reactor::boxed(?Send)]
+    pub async fn compare_settings(&self) -> Result<SettingsComparison, AskError> {
+        const WHAT: &str = "the differences between brokers";
+        let answer = self.ask_about_cluster(WHAT, &Question::Settings).await?;
+        activity::decode(&answer).ok_or(AskError::NotShown(WHAT))
+    }
+
+    /// Asks a question that any broker can answer.
+    async fn ask_about_cluster(&self, what: &'static str, question: &Question) -> Result<Bytes, AskError> {
+        let request = DescribeClusterRequest::default()
+            .with_endpoint_type(1)
+            .with_unknown_tagged_field(activity::TAG, activity::encode(question));
+        retry(self.timeout(), async || {
+            let mut answer = self.ask_any(&request).await?;
+            // An earlier release rejects a question that it does not know.
+            if answer.error_code != ErrorCode::InvalidRequest.code() {
+                refused(what, answer.error_code, None)?;
+            }
+            let answer = answer.unknown_tagged_fields.remove(&activity::TAG);
+            answer.ok_or(AskError::NotShown(what))
+        })
+        .await
     }
 
     /// Other clusters are not asked ringlog's own questions.

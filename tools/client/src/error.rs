@@ -62,6 +62,8 @@ pub enum AskError {
     ReplicationFactor(i16),
     #[error("the broker does not tell its activity: it is no ringlog, or an earlier version")]
     NoActivity,
+    #[error("the broker cannot show {0}: it is not ringlog, or an earlier version")]
+    NotShown(&'static str),
     #[error(
         "this cluster has no mirrors: it is not ringlog, or an earlier version; -b names the ringlog cluster that gets the copy"
     )]

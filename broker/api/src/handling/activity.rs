@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use config::ConsoleMode;
+use metadata::broker_settings;
 use net::activity::{self, INTERVAL_MS, Question, Report, Store, Throttled};
 use node::Node;
 use node::access::RequestContext;
@@ -17,7 +18,7 @@ use shard::coordinators::source_commits;
 use shard::{Router, Shard, ShardGone};
 use types::{AclOperation, ErrorCode, LeanSort, ResourceType};
 
-use super::{damage, group_explanation, lag, tiers};
+use super::{damage, group_explanation, lag, metadata_log, tiers};
 
 const PRODUCE: i16 = 0;
 /// Bounds of a report. Clients choose their ids, and how many there are.
@@ -79,6 +80,18 @@ pub async fn answer(
                 .filter_map(|broker| Some((broker.id.0, broker.impairment?.description())));
             activity::encode(&Vec::from_iter(impaired))
         }),
+        Some(Question::WrongAddress) => context.require_on_cluster(AclOperation::Describe).map(|()| {
+            let address = shard.node.control.wrong_address();
+            activity::encode(&address.map(|address| address.to_string()))
+        }),
+        Some(Question::Settings) => context
+            .require_on_cluster(AclOperation::DescribeConfigs)
+            .map(|()| activity::encode(&broker_settings::compare(&shard.image()))),
+        Some(Question::MetadataLog { from }) => match context.require_on_cluster(AclOperation::ClusterAction)
+        {
+            Err(code) => Err(code),
+            Ok(()) => metadata_log::page(shard, from).await,
+        },
         Some(Question::Bucket) => context
             .require_on_cluster(AclOperation::Describe)
             .map(|()| activity::encode(&tiers::bucket(&shard.node, context))),

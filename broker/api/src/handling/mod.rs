@@ -20,6 +20,7 @@ pub mod group_explanation;
 pub mod known_users;
 mod lag;
 pub mod locate;
+mod metadata_log;
 pub mod mirror;
 pub mod older_clients;
 pub mod quorum;

@@ -9,6 +9,7 @@ mod cluster;
 #[allow(clippy::module_inception)] // the file of the noun this folder is named after
 mod record;
 mod security;
+mod text;
 mod topic;
 
 pub use broker::{

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::port::ServiceFault;
 use super::replay::READ_BYTES;
 use super::runner::Runner;
+use crate::broker_settings;
 use crate::image::{ClusterImage, Delta};
 use crate::store::{LogBatch, ReadError};
 
@@ -95,11 +96,13 @@ impl Runner {
             return;
         }
         let before = self.state.image();
+        let mut has_joined = false;
         for id in &delta.brokers {
             let was_active = before.broker(*id).is_some_and(|broker| broker.is_active());
             match image.broker(*id) {
                 Some(broker) if broker.is_active() && !was_active => {
                     tracing::info!(broker = id.0, epoch = broker.epoch.0, "a broker has joined");
+                    has_joined = true;
                 }
                 Some(broker) if !broker.is_active() && was_active => {
                     let stopping = broker.in_controlled_shutdown;
@@ -107,6 +110,11 @@ impl Runner {
                 }
                 None => tracing::info!(broker = id.0, "a broker is unregistered"),
                 Some(_) => {}
+            }
+        }
+        if has_joined {
+            for difference in broker_settings::compare(image).differences {
+                tracing::warn!(%difference, "brokers differ in a setting that must agree");
             }
         }
     }

@@ -15,6 +15,7 @@ use types::{BrokerEpoch, Offset};
 use super::admission::{self, AdmissionError};
 use super::broker_watch::BrokerWatch;
 use super::call_router::CallRouter;
+use super::log_reader::{self, LogReader};
 use super::membership::{Membership, PREDECESSOR_SESSIONS, Registration};
 use super::metrics::ControlMetrics;
 use super::peers::{OpenNetwork, Peers};
@@ -90,6 +91,7 @@ pub struct Started {
     pub service: ControllerService,
     /// One per shard.
     pub ports: Vec<ControllerPort>,
+    pub log_reader: LogReader,
     /// The image that the shards begin with. Publishes continue from it without a gap.
     pub image: Arc<ClusterImage>,
 }
@@ -113,12 +115,14 @@ async fn start_thread(config: ServiceConfig, publish: Box<dyn Publish>) -> Resul
     let (stop, stopped) = reactor::oneshot();
     let (ended, outcome) = reactor::oneshot();
     let (commands, ordered) = mailbox::channel(COMMANDS);
+    let (log_reader, reads) = LogReader::new();
     let reactor_config = config.reactor.clone();
     let thread = reactor::thread(reactor_config, move || async move {
         match prepare(config, publish).await {
             Ok(prepared) => {
                 let image = Arc::new(prepared.runner.seen.image.clone());
                 if started.send(Ok(image)).is_ok() {
+                    reactor::spawn(log_reader::serve(prepared.runner.state.clone(), reads)).detach();
                     let result = serve(prepared, mailboxes, ordered, stopped).await;
                     let _ = ended.send(result);
                 }
@@ -136,6 +140,7 @@ async fn start_thread(config: ServiceConfig, publish: Box<dyn Publish>) -> Resul
     Ok(Started {
         service,
         ports,
+        log_reader,
         image,
     })
 }

@@ -22,6 +22,8 @@ pub struct LogBatch {
     pub timestamp: Timestamp,
     /// Empty for a batch of control records.
     pub records: Vec<Record>,
+    /// A sentence for each control record, for people.
+    pub control_sentences: Vec<String>,
 }
 
 /// A batch of records whose leader epoch is the controller's.
@@ -144,6 +146,19 @@ impl Control {
         }
     }
 
+    pub(super) fn sentence(&self) -> String {
+        match self {
+            Control::LeaderChange { leader, .. } => format!("broker {leader} is elected as the controller"),
+            Control::KraftVoters(value) => match kraft::decode_voters(value) {
+                Ok(voters) => format!("the voters are {voters}"),
+                Err(_) => "the voters change".to_owned(),
+            },
+            Control::KraftVersion(_) => "the log keeps the list of voters".to_owned(),
+            Control::SnapshotHeader { .. } => "a snapshot begins".to_owned(),
+            Control::SnapshotFooter => "a snapshot ends".to_owned(),
+        }
+    }
+
     fn decode_leader_change(reader: &mut Reader<'_>) -> Result<Control, DecodeError> {
         let version = reader.i16()?;
         let leader = reader.value(version)?;
@@ -230,6 +245,7 @@ impl LogBatch {
             epoch: ControllerEpoch(batch.leader_epoch().0),
             timestamp: batch.max_timestamp(),
             records,
+            control_sentences: controls.iter().map(Control::sentence).collect(),
         };
         Ok((batch, controls))
     }

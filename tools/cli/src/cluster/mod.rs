@@ -8,6 +8,7 @@ pub mod elect_leaders;
 mod features;
 mod health;
 mod info;
+mod log;
 mod log_dirs;
 mod quorum;
 mod store;
@@ -30,6 +31,10 @@ pub enum ClusterAction {
     Brokers(brokers::Brokers),
     /// Show the traffic, latency and processor load of each broker, and the clients that quotas delay now.
     Activity(activity::Activity),
+    /// Show the metadata log, a line for each record: elections, registrations, fenced brokers, leaders and configs.
+    ///
+    /// With --json, each line is an object.
+    Log(log::Log),
     /// Show log directories, with their space and the size of their partitions.
     LogDirs(log_dirs::LogDirs),
     /// Show features and API versions of a broker, or change feature levels.
@@ -72,6 +77,7 @@ impl ClusterAction {
             Self::Health(action) => action.run(),
             Self::Brokers(action) => action.run(),
             Self::Activity(action) => action.run(),
+            Self::Log(action) => action.run(),
             Self::LogDirs(action) => action.run(),
             Self::Features(action) => action.run(),
             Self::ElectLeaders(action) => action.run(),

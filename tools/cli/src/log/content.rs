@@ -2,7 +2,6 @@
 
 use coordinator::group::record as group_record;
 use engine::batch::{Attributes, BatchError, ControlRecordType, EndTransactionMarker, Record};
-use metadata::image::ResourceKind;
 use metadata::record as metadata_record;
 use serde_json::{Value, json};
 use types::base64;
@@ -86,11 +85,7 @@ impl Meaning {
     /// The bytes of such a record are not shown in any form.
     pub fn has_secret(&self) -> bool {
         match self {
-            Meaning::Metadata(record) => match &**record {
-                metadata_record::Record::UserScramCredential(_) => true,
-                metadata_record::Record::Config(set) => is_secret(set),
-                _ => false,
-            },
+            Meaning::Metadata(record) => record.has_secret(),
             Meaning::Plain | Meaning::Group(_) | Meaning::Control(..) => false,
         }
     }
@@ -99,30 +94,12 @@ impl Meaning {
     pub fn text(&self) -> Option<String> {
         match self {
             Meaning::Plain => None,
-            // People show this text to others, and passwords can be guessed from the keys.
-            Meaning::Metadata(record) => Some(match &**record {
-                metadata_record::Record::UserScramCredential(credential) => format!(
-                    "UserScramCredential {{ name: {:?}, mechanism: {} }}",
-                    credential.name, credential.mechanism
-                ),
-                metadata_record::Record::Config(set) if is_secret(set) => format!(
-                    "Config {{ resource_name: {:?}, name: {:?}, value: (hidden) }}",
-                    set.resource_name, set.name
-                ),
-                record => format!("{record:?}"),
-            }),
+            Meaning::Metadata(record) => Some(record.text()),
             Meaning::Group(record) => Some(format!("{record:?}")),
             Meaning::Control(kind, None) => Some(format!("{kind:?}")),
             Meaning::Control(kind, Some(facts)) => Some(format!("{kind:?} {facts}")),
         }
     }
-}
-
-/// Brokers also store properties that they do not know, which may be the passwords of plug-ins.
-fn is_secret(set: &metadata_record::ConfigRecord) -> bool {
-    set.value.is_some()
-        && set.resource_type == ResourceKind::Broker.id()
-        && config::find(config::Owner::Broker, &set.name).is_none_or(|row| row.is_sensitive())
 }
 
 /// Bytes for people: quoted text, or hexadecimal for other bytes. Truncated after `most` bytes.
@@ -169,6 +146,7 @@ pub fn to_json(bytes: Option<&[u8]>) -> Value {
 mod tests {
     use super::*;
     use engine::batch::{Batch, BatchBuilder};
+    use metadata::image::ResourceKind;
     use metadata::record::TopicRecord;
     use types::{Offset, Timestamp};
 

@@ -1,6 +1,7 @@
 //! Risks and obstacles that an operator should know. They never change the verdict.
 
 use balancer::{Obstacle, RackLoss};
+use config::SettingDifference;
 use serde_json::{Value, json};
 
 use super::{Observation, verdict};
@@ -8,7 +9,7 @@ use crate::{Partition, Topic};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Note {
-    /// For programs: `rack_loss` or `balancer`.
+    /// For programs: `settings_differ`, `rack_loss` or `balancer`.
     pub kind: &'static str,
     pub message: String,
     /// As `TOPIC-INDEX`. An obstacle names only some of its partitions.
@@ -22,7 +23,11 @@ impl Note {
     pub(super) fn all(seen: &Observation) -> Vec<Note> {
         let obstacles = seen.balancer.iter().flat_map(|status| &status.obstacles);
         let of_racks = rack_losses(seen).into_iter().chain(missing_racks(seen));
-        of_racks.chain(obstacles.map(of_obstacle)).collect()
+        let of_settings = seen.setting_differences.iter().map(of_difference);
+        of_settings
+            .chain(of_racks)
+            .chain(obstacles.map(of_obstacle))
+            .collect()
     }
 
     pub(super) fn to_json(&self) -> Value {
@@ -122,6 +127,17 @@ fn missing_racks(seen: &Observation) -> Option<Note> {
         action: "set broker.rack on all brokers, and restart them one after another",
         details: json!({"rack": null, "voters": [], "brokers": without}),
     })
+}
+
+/// Only a note, because a rolling restart that changes a setting waits for a healthy cluster after each broker.
+fn of_difference(difference: &SettingDifference) -> Note {
+    Note {
+        kind: "settings_differ",
+        message: difference.to_string(),
+        partitions: Vec::new(),
+        action: "give all brokers the same value; `ringlog config diff` lists all differences",
+        details: json!(difference),
+    }
 }
 
 fn of_obstacle(obstacle: &Obstacle) -> Note {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use config::{SettingDifference, SettingsComparison};
 use futures_util::future::{join, join5};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
@@ -14,9 +15,10 @@ use net::client::ClientError;
 use net::damage::MissingOffsets;
 use net::tiers::Bucket;
 use reactor::join_all;
+use types::AclOperation;
 
 use super::notes::crowded_topics;
-use super::summary::{brokers, controller, may_describe, metadata_log};
+use super::summary::{brokers, controller, is_allowed, may_describe, metadata_log};
 use super::{AddedReplicas, Broker, MetadataLog};
 use crate::{AskError, Cluster, Resource, Topic, link_statuses, refused, retry, text};
 
@@ -44,6 +46,10 @@ pub struct Observation {
     pub voters: Vec<i32>,
     /// Voters of the metadata quorum that do not fetch from its leader.
     pub silent_voters: Vec<i32>,
+    /// Voters that do not answer at their address in the metadata log, with that address.
+    pub moved_voters: Vec<(i32, String)>,
+    /// Empty also if the client may not describe the cluster's configs.
+    pub setting_differences: Vec<SettingDifference>,
     pub directories: Vec<Directory>,
     /// Bucket status of each broker that has tiered storage.
     pub buckets: Vec<(i32, Bucket)>,
@@ -122,6 +128,9 @@ async fn observe_now(cluster: &Cluster) -> Result<Observation, AskError> {
     seen.metadata_log = metadata_log(control);
     seen.ask_quorum(cluster).await?;
     seen.ask_ringlog(cluster).await;
+    if seen.metadata_log != MetadataLog::Unknown && is_allowed(&registered, AclOperation::DescribeConfigs) {
+        Box::pin(seen.ask_settings(cluster)).await;
+    }
     seen.ask_balancer(cluster).await;
     seen.topics = cluster.topics(None).await?;
     // Boxed, because the compiler limits the depth of types.
@@ -177,8 +186,8 @@ impl Observation {
         }
     }
 
-    /// Asks about buckets, damaged replicas, clocks, mirrors and impairments. Asks only brokers that have just described their
-    /// directories, so that a broker that hangs costs no second timeout.
+    /// Asks about buckets, damaged replicas, clocks, addresses, mirrors and impairments. Asks only brokers that have just described
+    /// their directories, so that a broker that hangs costs no second timeout.
     async fn ask_ringlog(&mut self, cluster: &Cluster) {
         let mut brokers: Vec<i32> = self.directories.iter().map(|dir| dir.broker).collect();
         brokers.dedup();
@@ -193,6 +202,15 @@ impl Observation {
             let skew_ms: i64 = activity::decode(&answer)?;
             Some((broker, skew_ms))
         };
+        let moved = async |broker| {
+            let answer = cluster
+                .ask_privately(broker, &Question::WrongAddress)
+                .await
+                .ok()??;
+            let address: Option<String> = activity::decode(&answer)?;
+            Some((broker, address?))
+        };
+        let voters = brokers.iter().copied().filter(|id| self.voters.contains(id));
         // The asked broker asks all others, and would wait for one that hangs.
         let is_asked = self.metadata_log != MetadataLog::Unknown && self.unreachable_brokers.is_empty();
         let links = async {
@@ -218,19 +236,34 @@ impl Observation {
                     .ok()??,
             )
         };
-        let (buckets, damage, clocks, links, impaired) = join5(
+        let (buckets, damage, clocks, links, (impaired, moved)) = join5(
             join_all(brokers.iter().copied().map(bucket)),
             join_all(brokers.iter().copied().map(damage)),
             join_all(brokers.iter().copied().map(clock)),
             links,
-            impaired,
+            join(impaired, join_all(voters.map(moved))),
         )
         .await;
+        self.moved_voters = moved.into_iter().flatten().collect();
         self.impaired_brokers = impaired.unwrap_or_default();
         self.clock_skews_ms = clocks.into_iter().flatten().collect();
         self.links = links.unwrap_or_default();
         self.buckets = buckets.into_iter().flatten().collect();
         self.missing_offsets = damage.into_iter().flatten().flatten().collect();
+    }
+
+    /// Any broker knows the settings of all. During an upgrade, the first ones may not know the question.
+    async fn ask_settings(&mut self, cluster: &Cluster) {
+        let mut brokers: Vec<i32> = self.directories.iter().map(|dir| dir.broker).collect();
+        brokers.dedup();
+        for broker in brokers {
+            let answer = cluster.ask_privately(broker, &Question::Settings).await;
+            let comparison = answer.ok().flatten().and_then(|answer| activity::decode(&answer));
+            if let Some(SettingsComparison { differences, .. }) = comparison {
+                self.setting_differences = differences;
+                return;
+            }
+        }
     }
 
     async fn ask_quorum(&mut self, cluster: &Cluster) -> Result<(), AskError> {

@@ -103,9 +103,13 @@ impl Cluster {
 }
 
 pub(super) fn may_describe(answer: &DescribeClusterResponse) -> bool {
+    is_allowed(answer, AclOperation::Describe)
+}
+
+pub(super) fn is_allowed(answer: &DescribeClusterResponse, operation: AclOperation) -> bool {
     let operations = answer.cluster_authorized_operations;
     // Negative: the broker does not tell.
-    operations < 0 || operations & (1 << AclOperation::Describe.code()) != 0
+    operations < 0 || operations & (1 << operation.code()) != 0
 }
 
 pub(super) fn metadata_log(control: Option<ControlState>) -> MetadataLog {

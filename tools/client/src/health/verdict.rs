@@ -18,7 +18,7 @@ pub struct Verdict {
     pub reasons: Vec<Reason>,
     /// One for each link.
     pub mirrors: Vec<MirrorLag>,
-    /// About racks and the balancer.
+    /// About settings, racks and the balancer.
     pub notes: Vec<Note>,
 }
 
@@ -148,7 +148,7 @@ fn obstacle_to_decommission(seen: &Observation) -> Option<&'static str> {
 }
 
 /// The worst first, and within a status causes before their effects.
-const RULES: [Rule; 25] = [
+const RULES: &[Rule] = &[
     Rule {
         code: "no_controller",
         status: Status::Unavailable,
@@ -238,6 +238,18 @@ const RULES: [Rule; 25] = [
                 .iter()
                 .filter(|id| !down.contains(id) && !seen.is_unreachable(**id))
                 .map(i32::to_string))
+        },
+    },
+    Rule {
+        code: "voters_moved",
+        status: Status::Degraded,
+        problem: "voters that do not answer at their address in the metadata log, so that elections can fail",
+        action: "start each with its current address in ringlog.store or controller.quorum.voters; it then corrects the log",
+        find: |seen| {
+            any(seen
+                .moved_voters
+                .iter()
+                .map(|(id, address)| format!("{id} ({address})")))
         },
     },
     Rule {

@@ -160,6 +160,7 @@ impl Shared {
             voters: vec![self.member.id],
         };
         let now = Timestamp(reactor::wall_ms());
+        let control_sentences = vec![control.sentence()];
         let bytes = batch::encode_control(epoch.start, epoch.epoch, now, &[control])?;
         let entry = Entry {
             batch: LogBatch {
@@ -168,6 +169,7 @@ impl Shared {
                 epoch: epoch.epoch,
                 timestamp: now,
                 records: Vec::new(),
+                control_sentences,
             },
             value: entry::encode(&bytes),
         };
@@ -302,6 +304,7 @@ impl Shared {
                 epoch,
                 timestamp: now,
                 records,
+                control_sentences: Vec::new(),
             },
             value: entry::encode(&bytes),
         };

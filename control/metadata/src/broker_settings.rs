@@ -1,0 +1,97 @@
+//! Compares the settings on which all brokers must agree.
+//!
+//! Each broker registers them in the name of a feature: `ringlog.settings=` and a JSON object. Unlike a new field, a feature survives
+//! the controllers and the snapshots of earlier releases. So every broker can compare all brokers without asking any of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use config::{
+    BrokerConfig, Overrides, SettingDifference, SettingValue, SettingsComparison, comparable_override,
+};
+use ring::hmac;
+use types::{LeanSort, base64};
+
+use crate::image::{BrokerImage, ClusterImage, ConfigResource, ResourceKind};
+use crate::record::FeatureRange;
+
+pub(crate) const FEATURE_PREFIX: &str = "ringlog.settings=";
+/// Begins the digest of a secret. It lets a reader test guesses, so no command shows it.
+pub(crate) const SECRET_PREFIX: &str = "secret:";
+/// Two different values get the same digest once in 2^48.
+const DIGEST_BYTES: usize = 6;
+/// A longer value is shortened, and ends with its digest. This bounds the registration.
+const VALUE_CHARS_MAX: usize = 200;
+
+/// The feature with which a broker registers its settings.
+pub fn feature(config: &BrokerConfig, cluster_id: &str) -> FeatureRange {
+    // With the cluster's id, a key that two clusters share has two digests.
+    let digest = |value: &str| {
+        let key = hmac::Key::new(hmac::HMAC_SHA256, value.as_bytes());
+        let tag = hmac::sign(&key, format!("{FEATURE_PREFIX}{cluster_id}").as_bytes());
+        base64::encode(tag.as_ref().get(..DIGEST_BYTES).unwrap_or_default())
+    };
+    let mut settings = config.settings_to_agree(&|secret| format!("{SECRET_PREFIX}{}", digest(secret)));
+    for value in settings.values_mut() {
+        if value.chars().count() > VALUE_CHARS_MAX {
+            let start: String = value.chars().take(VALUE_CHARS_MAX).collect();
+            *value = format!("{start}... ({})", digest(value));
+        }
+    }
+    FeatureRange {
+        name: format!("{FEATURE_PREFIX}{}", serde_json::json!(settings)),
+        ..FeatureRange::default()
+    }
+}
+
+/// Compares the values in effect on the brokers that are not fenced. A setting counts only for the brokers that register it.
+pub fn compare(image: &ClusterImage) -> SettingsComparison {
+    let mut comparison = SettingsComparison::default();
+    let mut by_setting: BTreeMap<String, BTreeMap<String, BTreeSet<i32>>> = BTreeMap::new();
+    for broker in image.brokers().values().filter(|broker| !broker.fenced) {
+        let Some(registered) = registered(broker) else {
+            // A single broker registers no settings either.
+            if image.brokers().len() > 1 {
+                comparison.unknown_brokers.push(broker.id.0);
+            }
+            continue;
+        };
+        let own = ConfigResource::new(ResourceKind::Broker, &broker.id.to_string());
+        let layers = [image.config(&own), image.config(&ConfigResource::all_brokers())];
+        for (name, value) in registered {
+            let mut layers = layers.iter().flatten();
+            let changed = layers.find_map(|layer| comparable_override(&name, layer.get(&name)?));
+            let by_value = by_setting.entry(name).or_default();
+            by_value
+                .entry(changed.unwrap_or(value))
+                .or_default()
+                .insert(broker.id.0);
+        }
+    }
+    let differing = by_setting.into_iter().filter(|(_, by_value)| by_value.len() > 1);
+    comparison.differences = differing
+        .map(|(name, by_value)| difference(name, by_value))
+        .collect();
+    comparison
+}
+
+fn registered(broker: &BrokerImage) -> Option<Overrides> {
+    let mut features = broker.features.iter();
+    let text = features.find_map(|feature| feature.name.strip_prefix(FEATURE_PREFIX))?;
+    serde_json::from_str(text).ok()
+}
+
+fn difference(setting: String, by_value: BTreeMap<String, BTreeSet<i32>>) -> SettingDifference {
+    let mut groups = Vec::from_iter(by_value);
+    groups.lean_sort_by_key(|(_, brokers)| (brokers.len(), brokers.first().copied()));
+    let values = (1..).zip(groups).map(|(number, (value, brokers))| SettingValue {
+        value: match value {
+            value if value.starts_with(SECRET_PREFIX) => Some(format!("(secret {number})")),
+            value => Some(value).filter(|value| !value.is_empty()),
+        },
+        brokers: Vec::from_iter(brokers),
+    });
+    SettingDifference {
+        setting,
+        values: values.collect(),
+    }
+}
