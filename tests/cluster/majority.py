@@ -15,8 +15,9 @@ def ready(node):
         return refused.code, refused.read().decode()
 
 
-def ringlog(node, *arguments):
-    return json.loads(command([RINGLOG, *arguments, "--bootstrap", node.bootstrap, "--json"])[1])
+def ringlog(node, *arguments, check=True):
+    """`check=False` accepts any exit code, such as 3 or 4 of `cluster health`. A command that prints nothing then gives None."""
+    return json.loads(command([RINGLOG, *arguments, "--bootstrap", node.bootstrap, "--json"], check=check)[1] or "null")
 
 
 def run(t):

@@ -12,12 +12,14 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
 
+import addresses
 import bad_input
 import drills
 import election
 import epochs
 import history
 import majority
+import misconfigured
 import operations
 import wire
 from broker import TARGET
@@ -84,4 +86,6 @@ def run(t):
         epochs.run(t)  # the same on every store
         if TARGET != "kafka":
             majority.run(t)
+            addresses.run(t)
+            misconfigured.run(t)
             operations.first_hour(t)
