@@ -97,7 +97,9 @@ impl RebuildQuorum {
             );
             return Ok(());
         }
-        let listed = listed.iter().map(|(id, endpoint)| Voter {
+        // Bootstrap servers have no ids.
+        let listed = listed.iter().filter(|_| config.quorum_bootstrap.is_empty());
+        let listed = listed.map(|(id, endpoint)| Voter {
             key: ReplicaKey::of(BrokerId(*id)),
             endpoint: endpoint.clone(),
         });
@@ -137,7 +139,9 @@ impl RebuildQuorum {
             .next()
             .or(endpoint);
         let Some(endpoint) = endpoint else {
-            let text = format!("--store names no address for node {id}");
+            let text = format!(
+                "node {id} has no fixed address: name it in --store, or set ringlog.control.listener"
+            );
             return Err(CliError::Usage(text).into());
         };
         let lost: BTreeSet<BrokerId> = match &self.lost {

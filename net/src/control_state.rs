@@ -19,6 +19,8 @@ pub struct ControlState {
     /// The controller's epoch, and the scheme of `ringlog.store`. Brokers up to 0.5.0 tell neither.
     pub controller_epoch: Option<i32>,
     pub store: Option<String>,
+    /// The broker that answers for a dedicated controller, which clients cannot reach.
+    pub stand_in: Option<i32>,
     /// Why the metadata log accepts no writes, and for how long.
     pub refusal: Option<(String, Duration)>,
 }
@@ -34,6 +36,7 @@ impl ControlState {
             "controller_epoch": self.controller_epoch,
             "store": self.store,
             "refusal": refusal,
+            "stand_in": self.stand_in,
         });
         Bytes::from(state.to_string())
     }
@@ -58,6 +61,7 @@ impl ControlState {
                 .as_i64()
                 .and_then(|epoch| epoch.try_into().ok()),
             store: value["store"].as_str().map(str::to_owned),
+            stand_in: value["stand_in"].as_i64().and_then(|id| id.try_into().ok()),
             refusal,
         })
     }
@@ -75,6 +79,7 @@ mod tests {
                 controller: Some(3),
                 controller_epoch: Some(7),
                 store: Some("etcd".to_owned()),
+                stand_in: Some(4),
                 refusal: None,
             },
             ControlState {

@@ -57,12 +57,16 @@ pub trait Service: Send + Sync {
     fn stop(&self) {}
 }
 
-/// The services that the configuration enables, and the mirrors and the balancer, which need no configuration.
+/// The services that the configuration enables, and the mirrors and the balancer, which need no configuration. A dedicated
+/// controller has none.
 #[derive(Clone)]
 pub struct Services(Arc<[Box<dyn Service>]>);
 
 impl Services {
     pub fn new(node: &Node) -> Services {
+        if node.config.is_dedicated_controller() {
+            return Services(Arc::new([]));
+        }
         let tiering = node.remote.clone().map(TieredStorage::boxed);
         let registry = node.registry.clone().map(SchemaRegistry::boxed);
         let mirrors = Some(Mirrors::boxed());

@@ -22,7 +22,7 @@ pub async fn check(life: &Life) -> Result<Readiness, ShardGone> {
     let own = running.node.id;
     // An image from before this process was unfenced may still have the previous process in the ISRs.
     let epoch = life.session().broker_epoch();
-    let registration = image.broker(own).filter(|broker| Some(broker.epoch) == epoch);
+    let registration = image.node(own).filter(|broker| Some(broker.epoch) == epoch);
     if !registration.is_some_and(|broker| broker.is_active()) {
         return Ok(Readiness {
             is_ready: false,

@@ -2,6 +2,7 @@
 
 use metadata::broker_settings;
 use metadata::controller::{FEATURE_RANGES, PreviousShutdown, REMOTE_VERSION_FEATURE};
+use metadata::image::SHARDS_FEATURE;
 use metadata::record::{BrokerEndpoint, FeatureRange};
 use metadata::service::{CONTROL_LISTENER, INCARNATIONS_FEATURE, Registration};
 use node::Node;
@@ -29,7 +30,12 @@ pub fn endpoints(node: &Node) -> Vec<BrokerEndpoint> {
 }
 
 /// `incarnations` is `None` for a single broker, whose metadata log returns to the past with its directory.
-pub fn of(node: &Node, directories: &Directories, incarnations: Option<Incarnations>) -> Registration {
+pub fn of(
+    node: &Node,
+    shard_count: usize,
+    directories: &Directories,
+    incarnations: Option<Incarnations>,
+) -> Registration {
     let complete = incarnations.as_ref().filter(|recorded| !recorded.is_incomplete);
     let incarnations_feature = complete.map(|_| FeatureRange {
         name: INCARNATIONS_FEATURE.to_owned(),
@@ -39,6 +45,14 @@ pub fn of(node: &Node, directories: &Directories, incarnations: Option<Incarnati
     let settings_feature = incarnations
         .is_some()
         .then(|| broker_settings::feature(&node.config, &node.cluster_id));
+    let shards_feature = FeatureRange {
+        name: SHARDS_FEATURE.to_owned(),
+        max_supported_version: match node.config.is_dedicated_controller() {
+            true => 0,
+            false => i16::try_from(shard_count).unwrap_or(i16::MAX),
+        },
+        ..FeatureRange::default()
+    };
     Registration {
         endpoints: endpoints(node),
         features: FEATURE_RANGES
@@ -55,6 +69,7 @@ pub fn of(node: &Node, directories: &Directories, incarnations: Option<Incarnati
             .chain(transition::features(&node.config))
             .chain(incarnations_feature)
             .chain(settings_feature)
+            .chain([shards_feature])
             .collect(),
         rack: node.config.rack.clone(),
         log_dirs: directories.online_ids(),

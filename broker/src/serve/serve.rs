@@ -29,7 +29,7 @@ use node::client_metrics::ClientMetrics;
 use node::cluster::connector::Connector;
 use node::cluster::control_channel::{self, Protection};
 use node::cluster::follower_contacts::FollowerContacts;
-use node::cluster::quorum_wire::{Meeting, QuorumApis};
+use node::cluster::quorum_wire::{self, Meeting, QuorumApis};
 use node::cluster::reachability::Reachability;
 use node::cluster::store::{self, StoreConfigError};
 use node::cluster::transition::Transition;
@@ -210,20 +210,36 @@ async fn run_under<G>(
     let probe = reactor::probe(backend).map_err(ServeError::Backend)?;
     let mut config = log_dirs::adopt_node_id(config)?;
     config.listeners = address::name_this_machine(config.listeners).await;
-    let config = Arc::new(config);
+    if config.is_dedicated_controller() && config.controller_host.is_none() {
+        config.controller_host = Some(address::machine_name().await);
+    }
     let bucket = open_bucket(&config, bucket)?;
-    let store_url = store::in_use(&config);
-    let locked = Locked::open_after_predecessor(&config, store_url.scheme(), PREDECESSOR_TIMEOUT).await?;
+    let kind = store::in_use(&config).scheme();
+    let locked = Locked::open_after_predecessor(&config, kind, PREDECESSOR_TIMEOUT).await?;
     let first_dir = locked.first().to_owned();
     superseded::check(&first_dir)?;
     let meeting = Meeting::unique();
     let secret = store::cluster_secret(&config);
     let transition = Transition::resume(&config, locked.first(), log_dirs::was_member(locked.first()));
     let reachability = Reachability::new(Duration::from_millis(config.cluster.session_timeout_ms));
-    let connector = Connector::to_brokers(&config, secret.clone())?.sharing(&transition, &reachability);
-    reactor::spawn(connector.names().clone().refresh()).detach();
     let control_connector =
         Connector::to_control_threads(&config, secret.clone())?.sharing(&transition, &reachability);
+    if !config.quorum_bootstrap.is_empty() {
+        life.enter(Stage::Metadata);
+        let finding = Box::pin(find_voters(&config, &locked, &control_connector));
+        let voters = match select(&mut signal, finding).await {
+            Either::Left(_) => None,
+            Either::Right((voters, _)) => Some(voters?),
+        };
+        let Some(voters) = voters else {
+            life.stop();
+            return Ok(locked.check_no_reuse()?);
+        };
+        config.set_voters(voters);
+    }
+    let config = Arc::new(config);
+    let connector = Connector::to_brokers(&config, secret.clone())?.sharing(&transition, &reachability);
+    reactor::spawn(connector.names().clone().refresh()).detach();
     let store_at = |url: &StoreUrl| match &store {
         Some(simulated) if simulated.kind() == url.scheme() => Ok(simulated.clone()),
         _ => store::configured(
@@ -239,13 +255,16 @@ async fn run_under<G>(
     let planned = config.planned_move.as_ref();
     let next_store =
         planned.map(|planned| store_at(&planned.to).map(|store| NextStore::new(&planned.address, store)));
-    let (store, next_store) = (store_at(store_url)?, next_store.transpose()?);
+    let (store, next_store) = (store_at(store::in_use(&config))?, next_store.transpose()?);
     let mut listeners = OpenListeners::open(&config, &certificates, connector.tls()).await?;
     let admin_address = admin_port.await.map_err(|_| ServeError::AdminPort)??;
     let Cores {
         pinned_to: cores,
         origin,
-    } = Cores::of_machine(&config.cores);
+    } = match config.is_dedicated_controller() {
+        true => Cores::of_dedicated_controller(),
+        false => Cores::of_machine(&config.cores),
+    };
     tracing::info!(shards = cores.len(), reason = origin, "one shard for each core");
     let mesh = Mesh::new(cores.len());
     let main = Rc::new(mesh.main);
@@ -295,7 +314,7 @@ async fn run_under<G>(
         Incarnations::record(
             &directories,
             incarnation_id,
-            started.image.broker(own).map(AsRef::as_ref),
+            started.image.node(own).map(AsRef::as_ref),
         )
     });
     connector.follow(&started.image, own);
@@ -382,7 +401,12 @@ async fn run_under<G>(
     };
     life.enter(Stage::Joining(running.clone()));
     let (registered, is_registered) = reactor::oneshot();
-    let registration = registration::of(&node, &directories, OptionFuture::from(recording).await);
+    let registration = registration::of(
+        &node,
+        cores.len(),
+        &directories,
+        OptionFuture::from(recording).await,
+    );
     let creating =
         first_user::create_in_existing_cluster(&config, &registration.endpoints, &started.image, &own_port);
     if matches!(select(Box::pin(creating), &mut signal).await, Either::Right(_)) {
@@ -458,6 +482,23 @@ async fn run_under<G>(
     ended?;
     stopped?;
     Ok(controller.stop().await?)
+}
+
+/// Asks `controller.quorum.bootstrap.servers`.
+async fn find_voters(
+    config: &BrokerConfig,
+    locked: &Locked,
+    connector: &Connector,
+) -> Result<Vec<(i32, Endpoint)>, service::StartError> {
+    let protection = Protection {
+        connector: connector.clone(),
+        tls: config.control_tls.clone(),
+        hosts: config.control_hosts(),
+        certificates: Arc::default(),
+    };
+    let cluster_id = locked.cluster_id().or(config.first_cluster_id.as_deref());
+    let found = quorum_wire::find_voters(config, locked.first(), cluster_id, protection).await;
+    found.map_err(service::StartError::Network)
 }
 
 /// `None` without `ringlog.remote.url`. Makes no request: a broker starts and serves while its bucket is away.
@@ -672,7 +713,10 @@ fn console_port(config: &BrokerConfig, bound: Option<SocketAddr>) -> Option<Stri
 
 fn announcement(node: &Node, probe: &reactor::Probe, shard_count: usize, took: Duration) -> String {
     let listeners = node.listeners.advertised();
-    let listeners: Vec<String> = listeners.iter().map(|one| one.listener.to_string()).collect();
+    let mut listeners: Vec<String> = listeners.iter().map(|one| one.listener.to_string()).collect();
+    if node.config.is_dedicated_controller() {
+        listeners.push(format!("CONTROLLER://{}", node.config.control_endpoint()));
+    }
     let reason = node.backend.reason(probe);
     tracing::info!(backend = %node.backend, reason, shards = shard_count, cluster = node.cluster_id, "serving");
     let directories: Vec<String> = node

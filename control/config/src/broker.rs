@@ -15,6 +15,7 @@ use super::mirror_config::MirrorConfig;
 use super::read::Reader;
 use super::registry::{REGISTRY_LISTEN, REGISTRY_LISTENER, RegistryConfig};
 use super::remote_store::{RemoteConfig, SYSTEM_ENABLE};
+use super::roles::Roles;
 use super::rules;
 use super::security::{ListenerSecurity, SecurityProtocol};
 use super::settings::{Origin, Problem, Settings, StartError, Warning};
@@ -26,6 +27,7 @@ use crate::store_url::StoreUrl;
 #[derive(Clone, Debug)]
 pub struct BrokerConfig {
     pub node_id: i32,
+    pub roles: Roles,
     pub rack: Option<String>,
     /// As they are at the start.
     pub listeners: ClientListeners,
@@ -40,6 +42,11 @@ pub struct BrokerConfig {
     pub registry: Option<RegistryConfig>,
     /// Address of the control thread in a cluster; `None`: see [`BrokerConfig::control_endpoint`].
     pub control_listener: Option<super::Endpoint>,
+    /// The host of the controller's entry in `advertised.listeners`. `None`: this machine's name.
+    pub controller_host: Option<String>,
+    /// `controller.quorum.bootstrap.servers`, if they select the store. Until [`BrokerConfig::set_voters`], `store` has these addresses
+    /// with placeholders for their ids.
+    pub quorum_bootstrap: Vec<super::Endpoint>,
     pub control_tls: Option<ControlTls>,
     /// With a planned move: the one of both stores that demands more of the broker.
     pub store: StoreUrl,
@@ -80,7 +87,7 @@ pub struct BrokerConfig {
     pub mirror: MirrorConfig,
     /// Bytes of metadata records after which a snapshot is written.
     pub metadata_snapshot_bytes: u64,
-    settings: Settings,
+    pub(super) settings: Settings,
 }
 
 /// Credentials for a store on other machines. `None`: not configured.
@@ -329,6 +336,9 @@ impl BrokerConfig {
         warnings.extend(invalid_cordon);
         warnings.extend(invalid_lags);
         set_both_node_ids(&mut settings);
+        if Roles::of(&reader(&settings)) == Roles::Controller {
+            settings.add_controller_defaults();
+        }
         let errors = rules::at_start(&reader(&settings));
         if !errors.is_empty() {
             let problems = errors
@@ -338,6 +348,9 @@ impl BrokerConfig {
             return Err(StartError { problems });
         }
         let mut config = read(settings);
+        if config.is_dedicated_controller() {
+            config.remove_client_services();
+        }
         if config.remote.is_some() && !config.settings.values().contains_key(SYSTEM_ENABLE) {
             // Tools ask DescribeConfigs for Kafka's property before they offer tiered topics.
             let (name, value) = (SYSTEM_ENABLE.to_owned(), true.to_string());
@@ -480,6 +493,7 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
     let journal_dir = journal_dir.map(|dir| std::path::absolute(&dir).unwrap_or_else(|_| dir.into()));
     BrokerConfig {
         node_id: reader.i32("node.id"),
+        roles: Roles::of(&reader),
         rack: reader.text("broker.rack"),
         listeners: ClientListeners::read(&reader),
         log_dirs: log_dirs.into_iter().map(PathBuf::from).collect(),
@@ -500,6 +514,8 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
             .and_then(|text| super::Endpoint::parse(&text).ok()),
         // checked by the rules for the start
         control_tls: ControlTls::read(&reader).unwrap_or_default(),
+        controller_host: super::voters::advertised_host(&reader),
+        quorum_bootstrap: Vec::new(),
         store: StoreUrl::of(&reader),
         planned_move: super::PlannedMove::of(&reader),
         first_cluster_id: reader.text("ringlog.cluster.id"),

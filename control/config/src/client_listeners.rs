@@ -22,7 +22,7 @@ use super::view::ConfigView;
 /// Addresses and security of the listeners.
 #[derive(Clone, Debug)]
 pub struct ClientListeners {
-    /// `listeners`, without those of the controller; at least one. An empty host means every interface.
+    /// `listeners`, without those of the controller; a broker has at least one. An empty host means every interface.
     pub bound: Vec<Listener>,
     /// `advertised.listeners`, or the addresses of `listeners`. An empty host means this machine's name, port 0 the port
     /// that was bound.

@@ -28,7 +28,8 @@ impl BrokerConfig {
             .filter(|voter| !voter.is_wildcard())
             .map(|voter| voter.host.clone());
         let host = as_voter.or_else(|| self.host_for_brokers(&self.listeners.advertised));
-        host.unwrap_or_else(|| "localhost".to_owned())
+        host.or_else(|| self.controller_host.clone())
+            .unwrap_or_else(|| "localhost".to_owned())
     }
 
     /// The host of the listener between brokers, or of the first listener if only that is not on loopback.

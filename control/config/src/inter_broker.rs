@@ -4,6 +4,7 @@ mod default;
 
 use super::listener::Listener;
 use super::read::Reader;
+use super::roles::Roles;
 use super::rules;
 use super::security::{self, SecurityProtocol};
 use super::store_url::StoreUrl;
@@ -45,7 +46,7 @@ pub(super) fn earlier_name(broker: &Reader<'_>) -> Option<String> {
 
 /// Why the brokers of a cluster do not replicate as the settings ask.
 pub(super) fn unmet(broker: &Reader<'_>) -> Option<String> {
-    if StoreUrl::of(broker) == StoreUrl::Embedded {
+    if StoreUrl::of(broker) == StoreUrl::Embedded || Roles::of(broker) == Roles::Controller {
         return None;
     }
     let name = name(broker)?;

@@ -13,6 +13,7 @@ use super::error::ConfigError;
 use super::properties;
 use super::property::Owner;
 use super::registry::{REGISTRY_LISTEN, REGISTRY_PORT};
+use super::roles::Roles;
 use super::rules;
 use super::sasl;
 use super::scope;
@@ -84,6 +85,10 @@ impl Settings {
     pub fn add_image_defaults(&mut self) {
         if !self.values().contains_key("log.dir") {
             self.add_default("log.dirs", DATA);
+        }
+        // A dedicated controller has no listeners for clients, and its pages name no topics.
+        if Roles::of(&reader(self)) == Roles::Controller {
+            return self.add_default("ringlog.admin.listener", ":9644");
         }
         // Bitnami's image advertises the container's name.
         if self.bitnami.is_some() && !self.values().contains_key("advertised.listeners") {

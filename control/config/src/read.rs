@@ -243,10 +243,9 @@ pub(super) mod tests {
         // whether the fields of the structs are used.
         let elsewhere = [
             "broker.id",                           // becomes node.id before the views are built
-            "process.roles",                       // is only checked at the start
             "ringlog.jaas.file",                   // becomes ringlog.jaas.text before the views are built
             "controller.quorum.voters",            // becomes ringlog.store before the views are built
-            "controller.quorum.bootstrap.servers", // is only checked at the start
+            "controller.quorum.bootstrap.servers", // becomes ringlog.store before the views are built
             "remote.log.delete.on.disable",        // is only checked when the topic changes
             "config.providers",                    // changes other values before the views are built
         ];

@@ -16,6 +16,7 @@ use super::read::Reader;
 use super::registry::RegistryConfig;
 use super::remote_rules;
 use super::remote_store::RemoteConfig;
+use super::roles::{self, Roles};
 use super::security::{self, SecurityProtocol};
 use super::zookeeper::ZooKeeperSecurity;
 use crate::store_url::StoreUrl;
@@ -201,10 +202,7 @@ fn node(broker: &Reader<'_>) -> Result<(), ConfigError> {
     require(alias == -1 || alias == node, || {
         format!("You must set `node.id` to the same value as `broker.id`: they are {node} and {alias}.")
     })?;
-    let roles = broker.list("process.roles").unwrap_or_default();
-    require(roles.iter().any(|role| role == "broker"), || {
-        "process.roles must contain broker: a ringlog process is always broker and controller.".to_owned()
-    })
+    roles::check(broker)
 }
 
 /// Kafka's ids are 16 bytes in Base64, with or without padding, but it accepts other texts. The id becomes a line of
@@ -224,7 +222,7 @@ fn secret(broker: &Reader<'_>) -> Result<(), ConfigError> {
     /// An attacker who records a connection can test guesses offline, so a short secret is unsafe.
     const CHARACTERS_MIN: usize = 16;
     let Some(secret) = broker.password("ringlog.cluster.secret") else {
-        let is_cluster = matches!(StoreUrl::of(broker), StoreUrl::Quorum(voters) if voters.len() > 1);
+        let is_cluster = matches!(StoreUrl::of(broker), StoreUrl::Quorum(voters) if voters.len() > 1 || Roles::of(broker) == Roles::Controller);
         let authorization = authorization::read(broker)?;
         let refuses_brokers =
             authorization.is_some_and(|rules| !rules.super_users.contains(&Principal::anonymous()));
@@ -325,6 +323,9 @@ pub(super) fn listeners(broker: &Reader<'_>, between_brokers: Option<&str>) -> R
             )
         })?;
     }
+    if Roles::of(broker) == Roles::Controller {
+        return Ok(());
+    }
     let served = served_listeners(broker);
     require(!served.is_empty(), || {
         "listeners: there must be at least one listener for clients.".to_owned()
@@ -380,19 +381,21 @@ fn inter_broker_listener(
 
 /// The listeners for clients, without those of the controller.
 pub(super) fn served_listeners(broker: &Reader<'_>) -> Vec<Listener> {
-    let controllers = controller_names(broker);
     let mut listeners = parsed(broker, "listeners").unwrap_or_default();
-    listeners.retain(|listener| !controllers.contains(&listener.name));
+    listeners.retain(|listener| is_for_clients(broker, listener));
     listeners
 }
 
 /// The addresses for clients, if they are set separately from the listeners.
 pub(super) fn advertised_listeners(broker: &Reader<'_>) -> Option<Vec<Listener>> {
     broker.list("advertised.listeners")?;
-    let controllers = controller_names(broker);
     let mut listeners = parsed(broker, "advertised.listeners").unwrap_or_default();
-    listeners.retain(|listener| !controllers.contains(&listener.name));
+    listeners.retain(|listener| is_for_clients(broker, listener));
     Some(listeners)
+}
+
+fn is_for_clients(broker: &Reader<'_>, listener: &Listener) -> bool {
+    Roles::of(broker) != Roles::Controller && !controller_names(broker).contains(&listener.name)
 }
 
 pub(super) fn controller_names(broker: &Reader<'_>) -> Vec<String> {

@@ -1,4 +1,4 @@
-//! Kafka's way to name a quorum: `controller.quorum.voters`. It selects the store unless `ringlog.store` is set, or the
+//! Kafka's way to name a quorum: `controller.quorum.voters`, or `controller.quorum.bootstrap.servers`. It selects the store unless `ringlog.store` is set, or the
 //! directory belongs to a cluster with another store.
 
 use std::path::Path;
@@ -7,6 +7,7 @@ use super::broker::{BrokerConfig, reader};
 use super::error::ConfigError;
 use super::listener::Endpoint;
 use super::read::Reader;
+use super::roles::Roles;
 use super::rules;
 use super::settings::{Origin, Problem, Settings, StartError, Warning};
 use super::store_url::StoreUrl;
@@ -41,6 +42,12 @@ impl BrokerConfig {
     ) -> Result<(BrokerConfig, Vec<Warning>), StartError> {
         let is_excused = settings.is_of_earlier_release;
         let (config, warnings) = BrokerConfig::with_store(settings, look_at)?;
+        if config.is_dedicated_controller() && !matches!(config.store, StoreUrl::Quorum(_)) {
+            return Err(refused(format!(
+                "process.roles=controller needs a quorum: set {BOOTSTRAP} or {VOTERS}, and use a directory that no other store and no \
+                 Kafka has used."
+            )));
+        }
         match config.unmet().first() {
             Some(unmet) if !is_excused => {
                 let (why, _consequence) = unmet.rsplit_once(". ").unwrap_or((unmet, ""));
@@ -66,21 +73,18 @@ impl BrokerConfig {
             .log_dirs
             .first()
             .map_or(DirectoryUse::New, |dir| look_at(dir));
-        let is_alone = elements(&broker, property).len() == 1 && is_controller(&broker);
+        let is_alone = elements(&broker, property).len() == 1 && config.roles == Roles::Combined;
         let ignored = match used {
             _ if settings.values().contains_key(STORE) => Some("ringlog.store names the store, and has precedence"),
-            DirectoryUse::Quorum if property == VOTERS => return with_quorum(&settings, used),
-            // The start fails, and names the store of the directory.
-            DirectoryUse::Quorum => None,
+            DirectoryUse::Quorum => return with_quorum(&settings, property, used),
             DirectoryUse::OtherStore if !is_alone => Some(
                 "the directory keeps its store, so this broker stays a cluster of its own. To form one cluster, move one broker's \
                  metadata to a quorum (ringlog.store.next), and start the others on empty directories. To stay alone, remove the \
                  property",
             ),
-            _ if property == BOOTSTRAP && !is_alone => return Err(refused(NO_IDS.to_owned())),
-            DirectoryUse::New | DirectoryUse::Formatted if property == BOOTSTRAP => {
+            DirectoryUse::New | DirectoryUse::Formatted if property == BOOTSTRAP && is_alone => {
                 (!is_own_address(&broker)).then_some(
-                    "this broker founds a cluster of its own. To join others, name all voters in controller.quorum.voters",
+                    "this broker founds a cluster of its own. To join others, name several servers, or set controller.quorum.voters",
                 )
             }
             // Kafka can take such a directory back.
@@ -90,7 +94,7 @@ impl BrokerConfig {
                  own, which no other broker can join",
             ),
             DirectoryUse::New | DirectoryUse::Formatted | DirectoryUse::OtherStore => {
-                return with_quorum(&settings, used);
+                return with_quorum(&settings, property, used);
             }
         };
         warnings.extend(ignored.map(|reason| Warning::NoEffect {
@@ -108,7 +112,15 @@ impl BrokerConfig {
         let StoreUrl::Quorum(voters) = &self.store else {
             return false;
         };
-        self.origin(STORE) != Origin::Derived && voters.iter().any(|(_, voter)| !voter.is_loopback())
+        let names_all = self.origin(STORE) == Origin::Derived && self.quorum_bootstrap.is_empty();
+        !names_all && voters.iter().any(|(_, voter)| !voter.is_loopback())
+    }
+
+    /// Takes the voters that the bootstrap servers have led to.
+    pub fn set_voters(&mut self, voters: Vec<(i32, Endpoint)>) {
+        self.settings
+            .insert(STORE.to_owned(), quorum_url(&voters), Origin::Derived);
+        self.store = StoreUrl::Quorum(voters);
     }
 
     /// Whether some clients have to authenticate, or need authorization.
@@ -118,13 +130,31 @@ impl BrokerConfig {
     }
 }
 
-const NO_IDS: &str = "controller.quorum.bootstrap.servers names no node ids, so each broker would found a cluster of its \
-                      own. Replace it by controller.quorum.voters=ID@HOST:PORT,... with the same voters on all brokers.";
+fn quorum_url(voters: &[(i32, Endpoint)]) -> String {
+    let voters = Vec::from_iter(voters.iter().map(|(id, endpoint)| format!("{id}@{endpoint}")));
+    format!("quorum://{}", voters.join(","))
+}
 
-fn with_quorum(given: &Settings, used: DirectoryUse) -> Result<Configured, StartError> {
+fn with_quorum(
+    given: &Settings,
+    property: &'static str,
+    used: DirectoryUse,
+) -> Result<Configured, StartError> {
     let broker = reader(given);
-    let url = format!("quorum://{}", elements(&broker, VOTERS).join(","));
-    StoreUrl::parse(&url).map_err(|error| refused(format!("{VOTERS}: {error}")))?;
+    let listed = elements(&broker, property);
+    let mut servers = Vec::new();
+    let url = if property == BOOTSTRAP {
+        for text in &listed {
+            let server =
+                Endpoint::parse(text).map_err(|error| refused(format!("{BOOTSTRAP}: {text}: {error}")))?;
+            servers.push(server);
+        }
+        // The rules for a quorum look only at the addresses.
+        quorum_url(&Vec::from_iter((0..=i32::MAX).rev().zip(servers.clone())))
+    } else {
+        format!("quorum://{}", listed.join(","))
+    };
+    StoreUrl::parse(&url).map_err(|error| refused(format!("{property}: {error}")))?;
     let mut settings = given.clone();
     settings.insert(STORE.to_owned(), url, Origin::Derived);
     if let Some(endpoint) = controller_endpoint(&broker, "listeners")
@@ -132,7 +162,8 @@ fn with_quorum(given: &Settings, used: DirectoryUse) -> Result<Configured, Start
     {
         settings.insert(CONTROL_LISTENER.to_owned(), endpoint.to_string(), Origin::Derived);
     }
-    let (config, warnings) = BrokerConfig::from_settings(settings)?;
+    let (mut config, warnings) = BrokerConfig::from_settings(settings)?;
+    config.quorum_bootstrap = servers;
     if used == DirectoryUse::Quorum {
         return Ok((config, warnings));
     }
@@ -140,7 +171,7 @@ fn with_quorum(given: &Settings, used: DirectoryUse) -> Result<Configured, Start
     let id = config.node_id;
     let is_voter =
         matches!(&config.store, StoreUrl::Quorum(voters) if voters.iter().any(|(voter, _)| *voter == id));
-    if is_voter && !is_controller(&broker) {
+    if is_voter && config.roles == Roles::Broker {
         return Err(refused(format!(
             "{VOTERS} names this node, {id}, but process.roles lacks controller."
         )));
@@ -155,10 +186,9 @@ fn elements(broker: &Reader<'_>, name: &'static str) -> Vec<String> {
     elements
 }
 
-fn is_controller(broker: &Reader<'_>) -> bool {
-    elements(broker, "process.roles")
-        .iter()
-        .any(|role| role == "controller")
+pub(super) fn advertised_host(broker: &Reader<'_>) -> Option<String> {
+    let advertised = controller_endpoint(broker, "advertised.listeners")?;
+    (!advertised.host.is_empty() && !advertised.is_wildcard()).then_some(advertised.host)
 }
 
 /// The address of the first of `controller.listener.names` in a list of listeners.
@@ -235,12 +265,33 @@ mod tests {
             ),
             ("controller.quorum.voters=a:2,b:2".to_owned(), "ID@HOST:PORT"),
             (
-                "controller.quorum.bootstrap.servers=a:2,b:2".to_owned(),
-                "Replace it by",
+                "controller.quorum.bootstrap.servers=a:2,b".to_owned(),
+                "controller.quorum.bootstrap.servers: b",
             ),
         ] {
             assert!(start(&file, New).unwrap_err().contains(error), "{file}");
             assert!(start(&file, OtherStore).is_ok(), "{file}");
+        }
+    }
+
+    /// Breaks in production: a dedicated controller opens a port for clients, or is a cluster of its own.
+    #[test]
+    fn a_dedicated_controller_has_a_quorum_and_no_clients() {
+        let controller =
+            "process.roles=controller\nlisteners=CONTROLLER://:2\ninter.broker.listener.name=PLAINTEXT";
+        let file = format!("{controller}\ncontroller.quorum.bootstrap.servers=localhost:2");
+        for used in [New, Formatted, Quorum] {
+            let (config, _) = start(&file, used).unwrap();
+            assert_eq!(config.quorum_bootstrap, [Endpoint::parse("localhost:2").unwrap()]);
+            assert!(config.listeners.bound.is_empty() && config.listeners.advertised.is_empty());
+            assert_eq!(config.console.mode, crate::ConsoleMode::Off);
+        }
+        let with_etcd = format!("{file}\nringlog.store=etcd://e:1");
+        for (file, used) in [(controller, New), (&file, OtherStore), (&with_etcd, New)] {
+            assert!(
+                start(file, used).unwrap_err().contains("needs a quorum"),
+                "{file}"
+            );
         }
     }
 

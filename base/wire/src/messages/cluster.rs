@@ -43,6 +43,7 @@ apis! {
     } => library DescribeClusterResponse;
     64, 0..=0, flexible 0: library UnregisterBrokerRequest { BrokerId: I32 }
         => library UnregisterBrokerResponse;
+    94, 0..=0, flexible 0: declared UnregisterControllerRequest => declared UnregisterControllerResponse;
 }
 
 crate::structures! {
@@ -54,6 +55,16 @@ crate::structures! {
         cluster_id: Option<StrBytes> [since 5],
         /// The broker that the client expects; -1 = any.
         node_id: i32 [since 5] = -1,
+    }
+
+    pub struct UnregisterControllerRequest {
+        controller_id: i32,
+    }
+
+    pub struct UnregisterControllerResponse {
+        throttle_time_ms: i32,
+        error_code: i16,
+        error_message: Option<StrBytes>,
     }
 
     pub struct DescribeLogDirsResponse {

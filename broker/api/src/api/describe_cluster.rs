@@ -109,6 +109,7 @@ fn known_state(node: &Node) -> ControlState {
     ControlState {
         controller: controller.map(|(id, _)| id.0),
         controller_epoch: controller.map(|(_, epoch)| epoch.0),
+        stand_in: metrics.stand_in().map(|(id, _)| id.0),
         store: Some(node.control.store().to_owned()),
         refusal: metrics
             .log_writes()

@@ -83,6 +83,7 @@ mod sync_group;
 mod telemetry;
 mod txn_offset_commit;
 mod unregister_broker;
+mod unregister_controller;
 mod update_features;
 mod update_raft_voter;
 mod write_txn_markers;
@@ -320,6 +321,7 @@ pub static TABLE: &[&Api] = &[
     &share_group_offsets::DESCRIBE,
     &share_group_offsets::ALTER,
     &share_group_offsets::DELETE,
+    &unregister_controller::API,
 ];
 
 /// The row of `key`, if it is served.

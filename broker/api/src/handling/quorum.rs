@@ -3,10 +3,11 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use config::StoreUrl;
+use config::{Endpoint, StoreUrl};
 use kafka_protocol::protocol::{Encodable, HeaderVersion};
 use metadata::controller::is_decommissioned;
 use metadata::quorum::VoterChange;
+use metadata::service::CONTROL_LISTENER;
 use net::messages::Throttled;
 use node::cluster::connection_pool::ask_voter;
 use node::cluster::quorum_wire::RaftVoterRequest;
@@ -26,8 +27,14 @@ pub async fn ask<T: kafka_protocol::protocol::Request>(
     };
     // Ask this broker's own replica first: it responds at once, even if the leader does not.
     let own = shard.node.id.0;
-    let (own, others): (Vec<_>, Vec<_>) = voters.iter().partition(|(id, _)| *id == own);
-    for (id, endpoint) in own.into_iter().chain(others) {
+    let (listed, others): (Vec<_>, Vec<_>) = voters.iter().partition(|(id, _)| *id == own);
+    // An observer's replica also knows a leader that this broker's list lacks.
+    let registered = shard.image().broker(shard.node.id).and_then(|broker| {
+        let control = broker.endpoint(CONTROL_LISTENER).filter(|_| listed.is_empty())?;
+        let (host, port) = (control.host.clone(), control.port);
+        Some((own, Endpoint { host, port }))
+    });
+    for (id, endpoint) in registered.iter().chain(listed).chain(others) {
         match ask_voter(endpoint, &shard.node.control_connector, timeout, request).await {
             Ok(answer) => return Some(answer),
             Err(error) => tracing::debug!(voter = *id, %error, "a quorum voter does not respond"),

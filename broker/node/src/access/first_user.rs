@@ -6,7 +6,7 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use config::{BrokerConfig, FirstUser, SecurityProtocol};
+use config::{BrokerConfig, FirstUser, Roles, SecurityProtocol};
 use metadata::controller::{AlterUserScramCredentials, Request, Response, ScramCredentialChange};
 use metadata::image::ClusterImage;
 use metadata::record::{BrokerEndpoint, Record, UserScramCredentialRecord};
@@ -42,8 +42,9 @@ pub async fn create_in_existing_cluster(
     image: &ClusterImage,
     controller: &ControllerHandle,
 ) {
-    if image.brokers().is_empty() {
-        return; // A new cluster has them in its first records.
+    // A new cluster has them in its first records, unless a dedicated controller without these settings writes those.
+    if config.is_dedicated_controller() || (image.nodes().is_empty() && config.roles == Roles::Combined) {
+        return;
     }
     let obstacle = if !(has_sasl(endpoints) && offers_scram(config)) {
         Some("no listener of this broker offers SCRAM")

@@ -49,7 +49,7 @@ impl MemberNames {
             return;
         }
         let mut live = BTreeSet::new();
-        for broker in image.brokers().values().filter(|broker| !broker.fenced) {
+        for broker in image.nodes().values().filter(|broker| !broker.fenced) {
             let for_brokers = broker
                 .endpoint(&self.0.inter_broker_listener)
                 .or(broker.endpoints.first());

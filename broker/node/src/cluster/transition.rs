@@ -150,7 +150,7 @@ impl Transition {
     /// Takes the registrations of the first image, or of one in which they have changed.
     pub fn follow(&self, image: &ClusterImage, own: BrokerId) {
         let lacking = |protection: Protection| -> Vec<i32> {
-            let others = image.brokers().values().filter(|broker| broker.id != own);
+            let others = image.nodes().values().filter(|broker| broker.id != own);
             let lacking = others.filter(|broker| {
                 !broker
                     .features

@@ -101,7 +101,7 @@ pub async fn name_this_machine(mut listeners: ClientListeners) -> ClientListener
 const RESOLVER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The full name, if the resolver has one. In many networks, other machines cannot resolve the short name.
-async fn machine_name() -> String {
+pub async fn machine_name() -> String {
     let name = reactor::host_name().unwrap_or_else(|_| "localhost".to_owned());
     let asked = reactor::timeout(RESOLVER_TIMEOUT, reactor::canonical_name(&name)).await;
     match asked.unwrap_or(Err(io::ErrorKind::TimedOut.into())) {

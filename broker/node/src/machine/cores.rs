@@ -21,6 +21,14 @@ impl Cores {
         Cores::choose(list, reactor::allowed_cores(), reactor::quota())
     }
 
+    /// A dedicated controller works on its control thread, and its shard only follows the image.
+    pub fn of_dedicated_controller() -> Cores {
+        Cores {
+            pinned_to: vec![None],
+            origin: "process.roles",
+        }
+    }
+
     fn choose(list: &CoreList, allowed: Vec<usize>, quota: Quota) -> Cores {
         if let CoreList::Listed(cores) = list {
             return Cores {

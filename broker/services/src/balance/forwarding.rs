@@ -19,11 +19,11 @@ const STATUS_BYTES_MAX: usize = 16 << 20;
 
 pub async fn forward(host: &Host, request: &BalanceRequest) -> Result<BalanceResponse, Refusal> {
     let control = &host.node.control;
-    let controller = control.controller().filter(|id| *id != host.node.id);
+    let controller = control.controller_broker().filter(|id| *id != host.node.id);
     let controller = controller.ok_or_else(no_controller)?;
     // A machine that has lost power does not close its connections.
     let replaced = pin!(async {
-        while control.controller() == Some(controller) {
+        while control.controller_broker() == Some(controller) {
             reactor::sleep(CONTROLLER_POLL).await;
         }
     });

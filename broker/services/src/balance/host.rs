@@ -53,9 +53,11 @@ impl Host {
         }
     }
 
-    /// The epoch in which this broker is the controller. Without a live session, another broker may have succeeded it.
+    /// The epoch in which this broker is the controller, or its stand-in. Without a live session, another broker may have succeeded it.
     pub fn controller_epoch(&self) -> Option<ControllerEpoch> {
-        let leading = self.node.control.leading();
+        let control = &self.node.control;
+        let standing_in = control.stand_in().filter(|(id, _)| *id == self.node.id);
+        let leading = control.leading().or(standing_in.map(|(_, epoch)| epoch));
         leading.filter(|_| self.node.session.is_live(reactor::now()))
     }
 

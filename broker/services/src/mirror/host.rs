@@ -54,7 +54,7 @@ impl Host {
     /// Without a live session, another broker may have become the controller.
     pub fn is_controller(&self) -> bool {
         let node = &self.node;
-        node.control.controller() == Some(node.id) && node.session.is_live(reactor::now())
+        node.control.controller_broker() == Some(node.id) && node.session.is_live(reactor::now())
     }
 
     /// An interval, as far as `ringlog.mirror.refresh.ms` allows it.

@@ -83,7 +83,7 @@ pub async fn ask_controller(host: &Host, link: &MirrorLink, rounds: RoundStart) 
         link: link.name.clone(),
         refreshes: rounds == RoundStart::Now,
     };
-    let why = match host.node.control.controller() {
+    let why = match host.node.control.controller_broker() {
         Some(controller) => match host.ask(controller, request).await {
             Ok(MirrorResponse::LinkTask(status)) => return *status,
             Ok(_) => format!("Broker {controller}, the controller, has answered another request"),

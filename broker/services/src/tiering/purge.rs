@@ -105,7 +105,7 @@ fn may_delete(shard: &Shard, remote: &RemoteStorage) -> bool {
         remote.problem(),
         Some(Problem::Unavailable(_) | Problem::Denied(_) | Problem::Invalid(_))
     );
-    node.control.controller() == Some(node.id)
+    node.control.controller_broker() == Some(node.id)
         && node.session.is_live(reactor::now())
         && (remote.is_writable() || may_be_full)
 }

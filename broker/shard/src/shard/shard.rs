@@ -25,7 +25,7 @@ use node::throttles::Lane;
 use reactor::OutlinedDrop;
 use reactor::join_all;
 use reactor::sync::Notify;
-use types::{ErrorCode, TopicIdPartition};
+use types::TopicIdPartition;
 
 use super::clients::{Clients, ConnectClients};
 use super::cluster_view::ClusterView;
@@ -235,11 +235,7 @@ impl Shard {
             Err(CallError::Refused(error)) => Err(error),
             Err(unavailable) => {
                 tracing::warn!(%unavailable, "the controller did not decide a request");
-                let code = match unavailable {
-                    CallError::Undecided => ErrorCode::RequestTimedOut,
-                    _ => ErrorCode::NotController,
-                };
-                Err(ApiError::new(code, unavailable.to_string()))
+                Err(unavailable.into_api_error())
             }
         }
     }

@@ -171,7 +171,7 @@ fn unsupported_security_settings_are_rejected() {
         "config.providers=file",
         "remote.log.storage.system.enable=true",
         "ringlog.store=etcd://127.0.0.1:2379,zookeeper://127.0.0.1:2181",
-        "process.roles=controller",
+        "process.roles=controller\nlisteners=PLAINTEXT://:1",
     ] {
         assert_eq!(refused(file).len(), 1, "{file}");
     }

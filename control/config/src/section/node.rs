@@ -28,10 +28,10 @@ pub(super) const SECTION: Section = Section {
             .default("broker,controller")
             .each_of(&["broker", "controller"])
             .high()
-            .kafka_default("unset", "there is no other kind of ringlog process")
+            .kafka_default("unset", "a process without a configuration file is a whole cluster")
             .doc(
-                "Roles of this process. Every ringlog process is broker and controller, so the list must \
-                 contain broker.",
+                "Roles of this process. With only controller, it is a dedicated controller of a quorum: it has no partitions and \
+                 no listener for clients, and its admin port defaults to 127.0.0.1:9645.",
             ),
         int("initial.broker.registration.timeout.ms")
             .default("60000")
@@ -79,8 +79,8 @@ pub(super) const SECTION: Section = Section {
             .default("")
             .high()
             .doc(
-                "Addresses at which a node of Kafka finds its quorum. With one address and the role controller, the broker is a \
-                 cluster of its own. Otherwise a new directory needs controller.quorum.voters or ringlog.store instead.",
+                "Control listeners at which this node learns the voters of its quorum. New controllers at these addresses found one \
+                 together. With one address and both roles, the broker is a cluster of its own.",
             ),
         list("controller.quorum.voters")
             .default("")

@@ -10,6 +10,7 @@ use super::impairments::Link;
 use super::producer_ids::check_broker_epoch;
 use super::request::{PreviousShutdown, RegisterBroker, UnfenceBroker, UnregisterBroker};
 use super::response::{RegisteredBroker, Response};
+use super::roles::check_roles;
 use crate::image::{BrokerImage, ClusterImage, Impairment};
 use crate::record::{BrokerRegistrationChangeRecord, Record, RegisterBrokerRecord, UnregisterBrokerRecord};
 use types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, LeanCollect, UuidText};
@@ -33,7 +34,7 @@ impl Controller {
     ) -> Result<Decision, ApiError> {
         check_registration(&request, image)?;
         let (id, now) = (request.broker_id, context.now);
-        let existing = image.broker(id);
+        let existing = image.node(id);
         let predecessor = existing.filter(|broker| broker.incarnation_id != request.incarnation_id);
         if let Some(predecessor) = predecessor {
             if request.known_epoch < Some(predecessor.epoch) {
@@ -120,16 +121,24 @@ impl Controller {
         image: &ClusterImage,
     ) -> Result<Decision, ApiError> {
         let id = request.broker_id;
-        let Some(broker) = image.broker(id) else {
+        let Some(broker) = image.node(id) else {
             return Err(ApiError::new(
                 ErrorCode::BrokerIdNotRegistered,
                 format!("Broker ID {id} is not currently registered"),
             ));
         };
-        // Its clients would find no leaders for their partitions, and a cluster of one broker would not
-        // recover from that.
         let is_own = id.0 == self.config.node_id;
-        if !broker.fenced && (is_own || context.liveness.is_live(context.now, id)) {
+        if broker.is_dedicated_controller() {
+            // It may still run, as in Kafka, whose tool unregisters a voter right after its removal. It then registers again.
+            if is_own || context.voters.contains(&id) {
+                return Err(ApiError::new(
+                    ErrorCode::InvalidRequest,
+                    format!("Controller {id} is a voter. Remove it from the quorum first."),
+                ));
+            }
+        } else if !broker.fenced && (is_own || context.liveness.is_live(context.now, id)) {
+            // Its clients would find no leaders for their partitions, and a cluster of one broker would not
+            // recover from that.
             return Err(ApiError::new(
                 ErrorCode::InvalidRequest,
                 format!(
@@ -170,7 +179,7 @@ impl Controller {
         image: &ClusterImage,
     ) -> Vec<Record> {
         let mut records = self.withdraw(brokers, image, broken_links, |_| true);
-        let registered = brokers.iter().filter_map(|id| image.broker(*id));
+        let registered = brokers.iter().filter_map(|id| image.node(*id));
         records.extend(registered.filter(|broker| !broker.fenced).map(|broker| {
             Record::from(BrokerRegistrationChangeRecord {
                 fenced: 1,
@@ -221,7 +230,7 @@ fn check_registration(request: &RegisterBroker, image: &ClusterImage) -> Result<
         return invalid("Duplicate directory ID in request".to_owned());
     }
     let others = image
-        .brokers()
+        .nodes()
         .values()
         .filter(|broker| broker.id != request.broker_id);
     for other in others {
@@ -233,5 +242,6 @@ fn check_registration(request: &RegisterBroker, image: &ClusterImage) -> Result<
             ));
         }
     }
+    check_roles(request, image)?;
     features::check_registration(request, image)
 }

@@ -93,7 +93,7 @@ pub struct Controller {
     pub(super) config: Arc<BrokerConfig>,
     pub(super) internal_topics: Vec<InternalTopic>,
     pub(super) token_key: Option<TokenKey>,
-    /// The shards of this broker. The placement of leaders assumes that all brokers have as many.
+    /// The shards of this broker. The placement of leaders assumes as many for brokers of earlier releases.
     pub(super) shard_count: usize,
     pub(super) link_patterns: mirrors::PatternCache,
 }

@@ -106,7 +106,7 @@ pub fn all_report_logs(image: &ClusterImage) -> bool {
 /// Whether the broker answers the fetches of its successor as a leader. An older one would let that wait in vain.
 pub fn transfers_leadership(image: &ClusterImage, id: BrokerId) -> bool {
     image
-        .broker(id)
+        .node(id)
         .is_some_and(|broker| has(broker, WITH_LEADER_TRANSFERS))
 }
 
@@ -131,7 +131,7 @@ pub fn serves_streams_groups(image: &ClusterImage) -> bool {
 }
 
 fn all_have(image: &ClusterImage, ringlog_level: i16) -> bool {
-    image.brokers().values().all(|broker| has(broker, ringlog_level))
+    image.nodes().values().all(|broker| has(broker, ringlog_level))
 }
 
 fn has(broker: &BrokerImage, ringlog_level: i16) -> bool {
@@ -218,7 +218,7 @@ impl Controller {
         }
         // Brokers without features are ringlog's own, and support what this version supports.
         for broker in image
-            .brokers()
+            .nodes()
             .values()
             .filter(|broker| !broker.features.is_empty())
         {

@@ -55,7 +55,7 @@ impl Controller {
         // The broker deducts this from its session.
         let deducted = context.majority_silence.max(overdue_for.unwrap_or_default());
         let next = next(context, request, broker, is_caught_up, image);
-        let is_alone = image.brokers().len() == 1;
+        let is_alone = image.nodes().len() == 1;
         let mut records = match next {
             Next::Unfenced if broker.fenced => {
                 tracing::debug!(broker = broker.id.0, "to be unfenced");
@@ -122,7 +122,7 @@ impl Controller {
         image: &ClusterImage,
         records: &mut Vec<Record>,
     ) -> Result<(), ApplyError> {
-        let Some(broker) = image.broker(request.broker_id) else {
+        let Some(broker) = image.node(request.broker_id) else {
             return Ok(());
         };
         let is_offline = |directory: &DirectoryId| request.offline_log_dirs.contains(directory);

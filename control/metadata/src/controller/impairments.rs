@@ -41,6 +41,7 @@ struct Reporter {
     steady_since: Instant,
     /// Its heartbeats have health reports.
     takes_part: bool,
+    is_dedicated_controller: bool,
     disk_wait: Duration,
     /// The longest waits of the current and the previous [`PEAK_WINDOW`], and the start of the current one.
     peaks: ([Duration; 2], Instant),
@@ -117,6 +118,7 @@ impl Impairments {
             known.steady_since = now;
         }
         (known.epoch, known.heard_at, known.takes_part) = (broker.epoch, now, report.is_some());
+        known.is_dedicated_controller = broker.is_dedicated_controller();
         let Some(report) = report else { return };
         known.metadata_wait = metadata_wait;
         known.disk_wait = Duration::from_millis(report.disk_wait_ms.into());
@@ -140,7 +142,7 @@ impl Impairments {
         controller: BrokerId,
         image: &'a ClusterImage,
     ) -> Vec<Verdict<'a>> {
-        self.reporters.retain(|id, _| image.broker(*id).is_some());
+        self.reporters.retain(|id, _| image.node(*id).is_some());
         let is_enabled = self.is_enabled(now);
         let cut_off = self.blame_for_links(now, controller, image);
         let has_room = self.current(now).any(|(id, known)| {
@@ -227,7 +229,11 @@ impl Impairments {
         wait: fn(&Reporter) -> Duration,
     ) -> bool {
         let (mut other_count, mut faster_count) = (0, 0);
-        for (_, other) in self.current(now).filter(|(id, _)| *id != broker.id) {
+        // Beside the idle disks of dedicated controllers, all brokers would stand out under load.
+        let is_peer = |(id, other): &(BrokerId, &Reporter)| {
+            *id != broker.id && other.is_dedicated_controller == known.is_dedicated_controller
+        };
+        for (_, other) in self.current(now).filter(is_peer) {
             let possible = wait(other) + known.heard_at.saturating_since(other.heard_at);
             let longest = other.peaks.0.into_iter().fold(possible, Duration::max);
             other_count += 1;
@@ -285,7 +291,10 @@ impl Impairments {
             blamed.extend((certain > 0).then_some(suspect));
             suspect_count += 1;
         }
-        if suspect_count * 2 > self.current(now).count() {
+        let brokers = self
+            .current(now)
+            .filter(|(_, known)| !known.is_dedicated_controller);
+        if suspect_count * 2 > brokers.count() {
             blamed.retain(|id| was_blamed(*id));
         }
         blamed

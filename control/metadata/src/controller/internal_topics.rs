@@ -58,10 +58,14 @@ impl InternalTopic {
 
     /// The brokers that an internal topic can count on: all but the decommissioned ones. Brokers that are down or cordoned count,
     /// and so do voters that have not registered yet. The topic may keep its replicas for ever, so it rather waits, as in Kafka.
+    /// With dedicated controllers, the voters say nothing about the brokers.
     pub fn broker_count(image: &ClusterImage, voter_count: usize) -> usize {
         let registered = image.brokers().keys();
         let staying = registered.filter(|id| !is_decommissioned(image, **id));
-        staying.count().max(voter_count)
+        match image.has_dedicated_controllers() {
+            true => staying.count(),
+            false => staying.count().max(voter_count),
+        }
     }
 
     /// The replicas in a cluster of so many brokers, whether they run or not.

@@ -197,7 +197,7 @@ impl Liveness {
         if !image.delegation_tokens().is_empty() {
             self.token_check.hurry(now);
         }
-        for broker in image.brokers().values().filter(|broker| !broker.fenced) {
+        for broker in image.nodes().values().filter(|broker| !broker.fenced) {
             self.unfenced(now, broker.id);
         }
         if let Some((id, heard)) = predecessor
@@ -377,7 +377,7 @@ impl Liveness {
         self.detect_suspension(now);
         let mut unfenced_count = 0;
         let mut quiet_count = 0;
-        for broker in image.brokers().values() {
+        for broker in image.nodes().values() {
             let state = self.brokers.entry(broker.id).or_default();
             if broker.fenced {
                 state.session = None;
@@ -393,7 +393,7 @@ impl Liveness {
                 quiet_count += 1;
             }
         }
-        self.brokers.retain(|id, _| image.broker(*id).is_some());
+        self.brokers.retain(|id, _| image.node(*id).is_some());
         let is_mass = quiet_count >= 2 && quiet_count * 3 > unfenced_count;
         let timeout = self.session_timeout;
         let mut silent = Vec::new();

@@ -40,6 +40,7 @@ mod producer_ids;
 mod reassignments;
 mod request;
 mod response;
+mod roles;
 mod schemas_topic;
 mod scram_credentials;
 mod store_move;
@@ -91,6 +92,8 @@ pub use response::{
 };
 pub use store_move::{FirstVoter, StoreCommand, StoreMove, has_log_ended, last_move};
 pub(crate) use store_move::{brokers_without_moves, continuation, ends_log};
+pub use roles::unregister_controller;
+pub(crate) use roles::{check_roles, stand_in};
 pub(crate) use tiering::bucket_needed;
 pub use tiering::{REMOTE_VERSION_FEATURE, least_new_producer_id, serves_tiering};
 pub use topic_name::validate as validate_topic_name;

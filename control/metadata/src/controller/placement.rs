@@ -8,7 +8,7 @@
 //! The brokers form a list that alternates between racks, and lead partitions in turn. A broker assigns partitions to its
 //! shards in turn, too. So after lcm(brokers, shards) partitions, the same pairs of broker and shard would repeat, and the
 //! other shards would lead nothing. The list therefore rotates after each such cycle. Then no shard leads more than its even
-//! share, if all brokers have as many shards as the controller's. The rotation is the digit sum of the cycle's number, which
+//! share, if all brokers have equally many shards. The rotation is the digit sum of the cycle's number, which
 //! spreads the leaders of brokers with more shards, too.
 //!
 //! With [`LeaderRanking`], that list has only the brokers of the best rack that has an active one. Cordoned brokers get no replicas,
@@ -21,7 +21,7 @@ use super::directories::DirectoryChoice;
 use super::error::ApiError;
 use super::internal_topics::InternalTopic;
 use super::leader_ranking::LeaderRanking;
-use crate::image::{BrokerImage, ClusterImage, PartitionImage};
+use crate::image::{BrokerImage, ClusterImage, PartitionImage, registered_shards};
 use types::{BrokerId, ErrorCode, LeaderEpoch, PartitionEpoch};
 
 /// A broker that can take replicas.
@@ -68,7 +68,8 @@ pub(super) struct Placement {
 }
 
 impl Placement {
-    /// `start` selects the broker that leads the first partition; any number is valid.
+    /// `start` selects the broker that leads the first partition; any number is valid. `shard_count` is assumed if the brokers have
+    /// registered none.
     pub(super) fn new(
         image: &ClusterImage,
         topic: &str,
@@ -103,6 +104,10 @@ impl Placement {
         let leaders = merits.enumerate().filter(|(_, merit)| Some(*merit) == best);
         let leaders: Vec<usize> = leaders.map(|(index, _)| index).collect();
         let leader_count = leaders.len().max(1);
+        let registered = image
+            .active_brokers()
+            .filter_map(|broker| registered_shards(&broker.features));
+        let shard_count = registered.min().unwrap_or(shard_count);
         Placement {
             seats,
             leaders,

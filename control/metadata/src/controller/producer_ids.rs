@@ -109,7 +109,7 @@ pub(super) fn check_broker_epoch(
     epoch: BrokerEpoch,
     image: &ClusterImage,
 ) -> Result<&BrokerImage, ApiError> {
-    let message = match image.broker(id) {
+    let message = match image.node(id) {
         Some(broker) if broker.epoch == epoch => return Ok(broker),
         Some(broker) => format!(
             "Expected broker epoch {}, but got broker epoch {epoch}",

@@ -44,7 +44,7 @@ pub(super) fn check_brokers(name: &str, value: &str, image: &ClusterImage) -> Re
     }
     let lacks_bucket = |broker: &&BrokerImage| !has_bucket(&broker.features);
     let lacking = image
-        .brokers()
+        .nodes()
         .values()
         .map(|broker| &**broker)
         .filter(lacks_bucket);

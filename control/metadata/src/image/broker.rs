@@ -1,10 +1,20 @@
-//! A registered broker.
+//! A registered node: a broker, or a dedicated controller.
 
 use uuid::Uuid;
 
 use super::impairment::Impairment;
 use crate::record::{BrokerEndpoint, BrokerRegistrationChangeRecord, FeatureRange, RegisterBrokerRecord};
 use types::{BrokerEpoch, BrokerId, DirectoryId};
+
+/// The highest level that a node registers for this feature is the number of its shards that take partitions. That is 0 for a
+/// dedicated controller. No cluster finalizes a level of it.
+pub const SHARDS_FEATURE: &str = "ringlog.shards";
+
+/// `None` for Kafka, and for releases that know no dedicated controllers.
+pub fn registered_shards(features: &[FeatureRange]) -> Option<usize> {
+    let feature = features.iter().find(|feature| feature.name == SHARDS_FEATURE)?;
+    usize::try_from(feature.max_supported_version).ok()
+}
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct BrokerImage {
@@ -30,6 +40,10 @@ impl BrokerImage {
     /// Whether the broker may lead partitions and join their ISR.
     pub fn is_active(&self) -> bool {
         !self.fenced && !self.in_controlled_shutdown
+    }
+
+    pub fn is_dedicated_controller(&self) -> bool {
+        registered_shards(&self.features) == Some(0)
     }
 
     /// Whether the registration has exactly these cordoned directories, in any order.

@@ -39,7 +39,8 @@ impl MetadataPosition {
 /// topics takes 17 comparisons. The data path pays that once per topic and image, because shards keep the
 /// result.
 ///
-/// Invariants: every topic is indexed by its name and its id; `partition_count` is the sum over all topics.
+/// Invariants: every topic is indexed by its name and its id; `partition_count` is the sum over all topics; `brokers` has
+/// the `nodes` that are no dedicated controllers.
 #[derive(Clone, Debug)]
 pub struct ClusterImage {
     pub(super) cluster_id: Arc<str>,
@@ -52,6 +53,7 @@ pub struct ClusterImage {
     pub(super) replicas: ReplicaIndex,
     pub(super) configs: RedBlackTreeMapSync<ConfigResource, Arc<ConfigMap>>,
     pub(super) features: Arc<BTreeMap<String, i16>>,
+    pub(super) nodes: Arc<BTreeMap<BrokerId, Arc<BrokerImage>>>,
     pub(super) brokers: Arc<BTreeMap<BrokerId, Arc<BrokerImage>>>,
     pub(super) next_producer_id: ProducerId,
     pub(super) client_quotas: ClientQuotas,
@@ -73,6 +75,7 @@ impl ClusterImage {
             replicas: ReplicaIndex::default(),
             configs: RedBlackTreeMapSync::new_sync(),
             features: Arc::default(),
+            nodes: Arc::default(),
             brokers: Arc::default(),
             next_producer_id: ProducerId(0),
             client_quotas: ClientQuotas::default(),
@@ -190,6 +193,24 @@ impl ClusterImage {
     /// Finalized feature levels by name.
     pub fn features(&self) -> &BTreeMap<String, i16> {
         &self.features
+    }
+
+    pub fn node(&self, id: BrokerId) -> Option<&Arc<BrokerImage>> {
+        self.nodes.get(&id)
+    }
+
+    /// The brokers and the dedicated controllers, for rules about processes: registrations, sessions and versions. Rules about
+    /// partitions and clients use [`ClusterImage::brokers`], and so never see a dedicated controller.
+    pub fn nodes(&self) -> &BTreeMap<BrokerId, Arc<BrokerImage>> {
+        &self.nodes
+    }
+
+    pub fn has_dedicated_controllers(&self) -> bool {
+        self.nodes.len() > self.brokers.len()
+    }
+
+    pub fn is_dedicated_controller(&self, id: BrokerId) -> bool {
+        self.nodes.contains_key(&id) && !self.brokers.contains_key(&id)
     }
 
     pub fn broker(&self, id: BrokerId) -> Option<&Arc<BrokerImage>> {

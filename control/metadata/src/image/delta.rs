@@ -81,10 +81,10 @@ impl Delta {
         let changed = resources.filter(|resource| old.get(resource) != new.get(resource));
         delta.configs.extend(changed.cloned());
         delta.balance_state = delta.configs.contains(&ConfigResource::all_brokers());
-        let ids = before.brokers().keys().chain(after.brokers().keys());
+        let ids = before.nodes().keys().chain(after.nodes().keys());
         delta
             .brokers
-            .extend(ids.filter(|id| before.broker(**id) != after.broker(**id)));
+            .extend(ids.filter(|id| before.node(**id) != after.node(**id)));
         let names = before.features().keys().chain(after.features().keys());
         let levels = names.filter(|name| before.features().get(*name) != after.features().get(*name));
         delta.features.extend(levels.cloned());

@@ -343,9 +343,18 @@ impl ClusterImage {
     }
 
     fn register_broker(&mut self, record: &RegisterBrokerRecord, delta: &mut Delta) {
-        let broker = Arc::new(BrokerImage::from_record(record));
-        Arc::make_mut(&mut self.brokers).insert(record.broker_id, broker);
-        delta.brokers.insert(record.broker_id);
+        self.put_node(BrokerImage::from_record(record), delta);
+    }
+
+    fn put_node(&mut self, node: BrokerImage, delta: &mut Delta) {
+        let (id, node) = (node.id, Arc::new(node));
+        let brokers = Arc::make_mut(&mut self.brokers);
+        match node.is_dedicated_controller() {
+            true => brokers.remove(&id),
+            false => brokers.insert(id, node.clone()),
+        };
+        Arc::make_mut(&mut self.nodes).insert(id, node);
+        delta.brokers.insert(id);
     }
 
     fn unregister_broker(
@@ -355,6 +364,7 @@ impl ClusterImage {
         delta: &mut Delta,
     ) -> Result<(), ApplyError> {
         self.registered(kind, record.broker_id, record.broker_epoch)?;
+        Arc::make_mut(&mut self.nodes).remove(&record.broker_id);
         Arc::make_mut(&mut self.brokers).remove(&record.broker_id);
         delta.brokers.insert(record.broker_id);
         Ok(())
@@ -367,9 +377,8 @@ impl ClusterImage {
         delta: &mut Delta,
     ) -> Result<(), ApplyError> {
         let broker = self.registered(kind, record.broker_id, record.broker_epoch)?;
-        let changed = Arc::new(broker.changed(record));
-        Arc::make_mut(&mut self.brokers).insert(record.broker_id, changed);
-        delta.brokers.insert(record.broker_id);
+        let changed = broker.changed(record);
+        self.put_node(changed, delta);
         Ok(())
     }
 
@@ -397,7 +406,7 @@ impl ClusterImage {
         epoch: BrokerEpoch,
     ) -> Result<&BrokerImage, ApplyError> {
         let broker = self
-            .brokers
+            .nodes
             .get(&id)
             .ok_or(ApplyError::UnknownBroker { kind, id })?;
         if broker.epoch == epoch {

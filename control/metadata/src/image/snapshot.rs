@@ -20,7 +20,7 @@ impl ClusterImage {
                 ..FeatureLevelRecord::default()
             }));
         }
-        records.extend(self.brokers.values().map(|broker| broker.to_record().into()));
+        records.extend(self.nodes.values().map(|broker| broker.to_record().into()));
         for topic in self.topics() {
             records.push(Record::from(TopicRecord {
                 name: topic.name.to_string(),
@@ -57,7 +57,7 @@ impl ClusterImage {
 
     fn record_count_estimate(&self) -> usize {
         self.features.len()
-            + self.brokers.len()
+            + self.nodes.len()
             + self.topics.size()
             + self.partition_count
             + self.configs.size()

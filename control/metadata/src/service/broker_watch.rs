@@ -86,7 +86,7 @@ impl BrokerWatch {
         let mut liveness = self.liveness.borrow_mut();
         liveness.took_over(now, image, silent);
         // Only the earlier controllers knew whom they had deposed.
-        for broker in image.brokers().keys() {
+        for broker in image.nodes().keys() {
             liveness.leadership_changed(now, *broker, image.position().offset, LeadershipChange::Deposed);
         }
         if let Some((dead, _)) = predecessor.filter(|(_, suspicion)| suspicion.is_gone) {
@@ -120,7 +120,7 @@ impl BrokerWatch {
     /// The brokers that may have crashed together with this one: see [`Liveness::suspect_outage`].
     pub(super) fn suspect_outage(&self, image: &ClusterImage) -> Vec<BrokerId> {
         let me = &self.state.me;
-        match image.broker(me.id) {
+        match image.node(me.id) {
             Some(own) if own.incarnation_id == me.incarnation_id => Vec::new(),
             Some(_) | None => self.liveness.borrow_mut().suspect_outage(image),
         }
@@ -188,7 +188,7 @@ impl BrokerWatch {
             }
             reactor::sleep(STALL_CHECK_EVERY).await;
             if let Some(epoch) = self.state.leading()
-                && let Some(own) = self.state.image().broker(self.state.me.id)
+                && let Some(own) = self.state.image().node(self.state.me.id)
                 && self.should_resign(own)
                 && self.state.controller().is_some_and(|known| known.epoch == epoch)
             {
@@ -250,7 +250,7 @@ impl BrokerWatch {
         };
         self.with_context(next_offset, majority_silence, |context| {
             if matches!(request, Request::BrokerHeartbeat(_)) {
-                let registered = image.brokers().keys().copied();
+                let registered = image.nodes().keys().copied();
                 let so_far = self.own_clock.trusted(context.now);
                 context.majority_clock = self.clocks.borrow().majority(context.now, registered, so_far);
             }

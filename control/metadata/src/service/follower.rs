@@ -98,8 +98,8 @@ impl Runner {
         let before = self.state.image();
         let mut has_joined = false;
         for id in &delta.brokers {
-            let was_active = before.broker(*id).is_some_and(|broker| broker.is_active());
-            match image.broker(*id) {
+            let was_active = before.node(*id).is_some_and(|broker| broker.is_active());
+            match image.node(*id) {
                 Some(broker) if broker.is_active() && !was_active => {
                     tracing::info!(broker = id.0, epoch = broker.epoch.0, "a broker has joined");
                     has_joined = true;

@@ -16,7 +16,7 @@ impl HeartbeatTimes {
     /// The store has just accepted a new controller: all brokers count as heard except the controller that it
     /// replaced.
     pub(super) fn took_over(&mut self, now: Instant, image: &ClusterImage, predecessor: Option<BrokerId>) {
-        let others = image.brokers().keys().filter(|id| Some(**id) != predecessor);
+        let others = image.nodes().keys().filter(|id| Some(**id) != predecessor);
         self.0 = others.map(|id| (*id, now)).lean_collect();
     }
 
@@ -27,7 +27,7 @@ impl HeartbeatTimes {
     /// The latest time by which a majority of the unfenced brokers had been heard. The broker `own` counts as
     /// heard now.
     pub(super) fn majority_heard(&self, now: Instant, own: BrokerId, image: &ClusterImage) -> Instant {
-        let unfenced = image.brokers().values().filter(|broker| !broker.fenced);
+        let unfenced = image.nodes().values().filter(|broker| !broker.fenced);
         let mut times: Vec<Instant> = unfenced
             .map(|broker| match broker.id == own {
                 true => now,

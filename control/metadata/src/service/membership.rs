@@ -19,9 +19,9 @@ use super::session::Session;
 use super::shared_state::{SharedState, Suspicion};
 use crate::controller::{
     BrokerHeartbeat, BrokerStatus, CONTROL_LISTENER, PreviousShutdown, RegisterBroker, Request, Response,
-    UnfenceBroker,
+    UnfenceBroker, check_roles,
 };
-use crate::image::{BrokerImage, Impairment};
+use crate::image::{BrokerImage, Impairment, registered_shards};
 use crate::record::{BrokerEndpoint, FeatureRange};
 
 /// A process registers this feature if all its log directories have its incarnation id. Kafka, releases up to 0.4.0 and a process
@@ -207,7 +207,7 @@ impl Membership {
         loop {
             let changed = self.state.changed().notified();
             if let Some(epoch) = self.own_epoch()
-                && let Some(owner) = self.state.image().broker(me.id)
+                && let Some(owner) = self.state.image().node(me.id)
                 && owner.epoch > epoch
                 && owner.incarnation_id != me.incarnation_id
             {
@@ -239,7 +239,7 @@ impl Membership {
         }
         // A process that has registered replaces no registration but its own. Timeline of the loss otherwise: a successor
         // acknowledges records and stops. This process registers as cleanly stopped, and leads without those records.
-        let registered = image.broker(self.state.me.id);
+        let registered = image.node(self.state.me.id);
         let known_epoch = self.own_epoch().or(registered.map(|broker| broker.epoch));
         let outdated = registered.map_or_else(Vec::new, |broker| registration.outdated_since(broker));
         let request = RegisterBroker {
@@ -258,6 +258,10 @@ impl Membership {
             outdated_log_dirs: outdated.clone(),
             known_epoch,
         };
+        // A controller of an earlier release would accept the request.
+        if registered_shards(&request.features) == Some(0) {
+            check_roles(&request, &image)?;
+        }
         match self.router.call(Request::RegisterBroker(request)).await?.response {
             Response::RegisterBroker(registered) => {
                 for directory in outdated {

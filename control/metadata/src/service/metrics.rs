@@ -8,6 +8,8 @@ use reactor::sync::lock;
 
 use super::elections::Elections;
 use super::log_writes::LogWrites;
+use crate::controller::stand_in;
+use crate::image::ClusterImage;
 use crate::store::{Leadership, Plan};
 use types::{BrokerId, ControllerEpoch};
 
@@ -29,6 +31,8 @@ pub struct ControlMetrics {
     voter_ids: Mutex<Vec<BrokerId>>,
     store: Mutex<&'static str>,
     wrong_address: Mutex<Option<Endpoint>>,
+    /// The dedicated controllers, and the broker that stands in for them.
+    dedicated: Mutex<(Vec<BrokerId>, Option<BrokerId>)>,
 }
 
 impl Default for ControlMetrics {
@@ -46,6 +50,7 @@ impl Default for ControlMetrics {
             voter_ids: Mutex::default(),
             store: Mutex::default(),
             wrong_address: Mutex::default(),
+            dedicated: Mutex::default(),
         }
     }
 }
@@ -94,6 +99,33 @@ impl ControlMetrics {
         let both = self.controller.load(Ordering::Relaxed);
         let (id, epoch) = (both as i32, (both >> 32) as i32);
         (id >= 0).then_some((BrokerId(id), ControllerEpoch(epoch)))
+    }
+
+    /// The broker that runs the cluster's own tasks, such as the balancer: the controller, or the stand-in of a dedicated one.
+    pub fn controller_broker(&self) -> Option<BrokerId> {
+        self.stand_in().map(|(id, _)| id).or(self.controller())
+    }
+
+    /// The stand-in of the active controller, and that controller's epoch. `None` unless it is a dedicated one.
+    pub fn stand_in(&self) -> Option<(BrokerId, ControllerEpoch)> {
+        let (controller, epoch) = self.controller_with_epoch()?;
+        let (dedicated, stand_in) = &*lock(&self.dedicated);
+        stand_in
+            .filter(|_| dedicated.contains(&controller))
+            .map(|id| (id, epoch))
+    }
+
+    pub(super) fn follow_roles(&self, image: &ClusterImage) {
+        *lock(&self.dedicated) = match image.has_dedicated_controllers() {
+            true => {
+                let ids = image.nodes().keys().copied();
+                (
+                    ids.filter(|id| image.is_dedicated_controller(*id)).collect(),
+                    stand_in(image),
+                )
+            }
+            false => (Vec::new(), None),
+        };
     }
 
     /// The number of quorum voters that answer, and of all voters. `None` without a quorum, and if another

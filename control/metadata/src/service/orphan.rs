@@ -41,7 +41,7 @@ impl Membership {
     /// Asks the log too, which may be newer than the last heartbeat's answer.
     fn has_partitions(&self) -> bool {
         let image = self.state.image();
-        let own = image.broker(self.state.me.id);
+        let own = image.node(self.state.me.id);
         !self.session.is_fenced()
             && own.is_some_and(|own| !own.fenced && Some(own.epoch) == self.session.broker_epoch())
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use reactor::{mailbox, oneshot};
 use thiserror::Error;
-use types::Offset;
+use types::{ErrorCode, Offset};
 
 use crate::controller::{ApiError, Request, Response};
 use crate::store::AppendError;
@@ -39,6 +39,17 @@ pub enum CallError {
     /// The controller is stopping or has stopped. The next start shows whether the change was made.
     #[error("the controller has stopped")]
     Stopped,
+}
+
+impl CallError {
+    /// The error for a client.
+    pub fn into_api_error(self) -> ApiError {
+        match self {
+            CallError::Refused(error) => error,
+            CallError::Undecided => ApiError::new(ErrorCode::RequestTimedOut, self.to_string()),
+            _ => ApiError::new(ErrorCode::NotController, self.to_string()),
+        }
+    }
 }
 
 /// Why the controller ended by itself. The broker must stop.

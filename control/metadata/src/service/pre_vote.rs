@@ -31,14 +31,14 @@ pub(super) async fn may_campaign(state: &SharedState, peers: &dyn Peers, session
         return true;
     }
     let image = state.image();
-    let is_fenced = image.broker(state.me.id).is_none_or(|own| own.fenced);
+    let is_fenced = image.node(state.me.id).is_none_or(|own| own.fenced);
     if !is_fenced && reactor::now().saturating_since(suspicion.silent_since) >= session * PREDECESSOR_SESSIONS
     {
         return true;
     }
     let counted = || {
         image
-            .brokers()
+            .nodes()
             .values()
             .filter(|broker| is_fenced || !broker.fenced)
     };

@@ -26,7 +26,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 pub(super) fn replaced_by<'a>(request: &RegisterBroker, image: &'a ClusterImage) -> Option<&'a BrokerImage> {
     let needs_proof =
         request.previous_shutdown == PreviousShutdown::Unclean && !planted::is(Bug::CopyTakesLiveId);
-    let registered = image.broker(request.broker_id)?;
+    let registered = image.node(request.broker_id)?;
     (needs_proof && !registered.fenced && registered.incarnation_id != request.incarnation_id)
         .then_some(registered)
 }
@@ -57,7 +57,7 @@ pub(super) async fn await_end(
     timeout: Duration,
 ) -> Result<(), StartError> {
     let is_checked = |broker: &&BrokerImage| !broker.fenced && !planted::is(Bug::CopyReplacesController);
-    let registered = image.broker(me.id).map(AsRef::as_ref).filter(is_checked);
+    let registered = image.node(me.id).map(AsRef::as_ref).filter(is_checked);
     let Some((registered, endpoint)) = registered.zip(registered.and_then(control_endpoint)) else {
         return Ok(());
     };

@@ -46,7 +46,7 @@ pub(super) fn begin(
 ) {
     let image = state.image();
     let Some((endpoint, epoch)) = image
-        .broker(broker)
+        .node(broker)
         .and_then(|broker| Some((control_endpoint(broker)?, broker.epoch)))
     else {
         return;
@@ -55,7 +55,7 @@ pub(super) fn begin(
     reactor::spawn(async move {
         let found = ask(&*peers, &endpoint).await;
         let image = state.image();
-        let is_same = image.broker(broker).is_some_and(|now| now.epoch == epoch);
+        let is_same = image.node(broker).is_some_and(|now| now.epoch == epoch);
         if found == Found::Gone && is_same && state.leading().is_some() {
             tracing::info!(broker = broker.0, "the broker's process is gone");
             watch.gone(broker);

@@ -12,7 +12,7 @@ use super::port::{Call, CallError, Outcome};
 use super::probe;
 use super::shared_state::SharedState;
 use super::wire::{Question, Reply};
-use crate::controller::Request;
+use crate::controller::{Request, unregister_controller};
 use types::BrokerId;
 
 /// Answers other members. Lives on the control thread, shared through an `Rc`.
@@ -50,6 +50,13 @@ impl RemoteCalls {
             calls: self.clone(),
             broker: Cell::new(None),
         }
+    }
+
+    /// For an operator's request on the control listener. It is passed on to the active controller.
+    pub async fn unregister_controller(&self, id: BrokerId) -> Result<(), CallError> {
+        let request = unregister_controller(id, &self.state.image())?;
+        self.router.call(Request::UnregisterBroker(request)).await?;
+        Ok(())
     }
 
     fn not_controller(&self) -> Reply {

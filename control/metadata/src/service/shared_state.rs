@@ -114,6 +114,7 @@ impl SharedState {
     }
 
     pub(super) fn set_image(&self, image: Arc<ClusterImage>) {
+        self.metrics().follow_roles(&image);
         *self.image.borrow_mut() = image;
         self.changed.notify_waiters();
     }

@@ -24,7 +24,8 @@ impl Observation {
         // The asked broker forwards the request to the controller's broker, and would wait for one that is away.
         let answers =
             |id: i32| self.directories.iter().any(|dir| dir.broker == id) && !self.is_unreachable(id);
-        let is_ready = self.metadata_log == MetadataLog::Writable && self.controller.is_some_and(answers);
+        let is_ready =
+            self.metadata_log == MetadataLog::Writable && self.controller_broker().is_some_and(answers);
         if !is_ready {
             return;
         }

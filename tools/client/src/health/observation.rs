@@ -36,6 +36,8 @@ pub struct Observation {
     /// All registered ones.
     pub brokers: Vec<Broker>,
     pub controller: Option<i32>,
+    /// The broker that answers for a dedicated controller.
+    pub stand_in: Option<i32>,
     pub metadata_log: MetadataLog,
     pub live_brokers: Vec<i32>,
     /// Empty for an older cluster, which does not name them.
@@ -125,6 +127,7 @@ async fn observe_now(cluster: &Cluster) -> Result<Observation, AskError> {
     let ((), control) = join(seen.ask_brokers(cluster), cluster.control_state()).await;
     let control = control?;
     seen.controller = controller(control.as_ref(), registered.controller_id.0);
+    seen.stand_in = control.as_ref().and_then(|control| control.stand_in);
     seen.metadata_log = metadata_log(control);
     seen.ask_quorum(cluster).await?;
     seen.ask_ringlog(cluster).await;
@@ -148,6 +151,11 @@ async fn observe_now(cluster: &Cluster) -> Result<Observation, AskError> {
 impl Observation {
     pub(super) fn is_unreachable(&self, broker: i32) -> bool {
         self.unreachable_brokers.iter().any(|(id, _)| *id == broker)
+    }
+
+    pub(super) fn controller_broker(&self) -> Option<i32> {
+        self.controller
+            .map(|controller| self.stand_in.unwrap_or(controller))
     }
 
     async fn ask_brokers(&mut self, cluster: &Cluster) {
@@ -228,7 +236,7 @@ impl Observation {
         };
         // An impaired broker may lack the newest metadata.
         let impaired = async {
-            let controller = self.controller.filter(|id| brokers.contains(id))?;
+            let controller = self.controller_broker().filter(|id| brokers.contains(id))?;
             activity::decode(
                 &cluster
                     .ask_privately(controller, &Question::Impairments)
@@ -272,7 +280,7 @@ impl Observation {
             .with_partitions(vec![PartitionData::default()]);
         let request = DescribeQuorumRequest::default().with_topics(vec![topic]);
         // Another broker would forward the request, and its connection would wait with it for a leader that hangs.
-        let answer = match self.controller {
+        let answer = match self.controller_broker() {
             _ if self.lacks_permission => return Ok(()),
             Some(id) if self.is_unreachable(id) || !self.live_brokers.contains(&id) => return Ok(()),
             Some(id) => cluster.ask_broker_briefly(id, &request).await,
@@ -282,7 +290,7 @@ impl Observation {
             // etcd or ZooKeeper has the metadata.
             Err(AskError::Connection(ClientError::NotServed { .. })) => return Ok(()),
             Err(error) if error.is_lost_connection() && self.controller.is_some() => {
-                let silent = self.controller.map(|id| (id, error.to_string()));
+                let silent = self.controller_broker().map(|id| (id, error.to_string()));
                 self.unreachable_brokers.extend(silent);
                 return Ok(());
             }

@@ -21,15 +21,24 @@ use super::{FRAME_BYTES_MAX, UNANSWERED_MAX, frame};
 
 /// Kafka's APIs of controllers.
 pub trait ControllerApis: 'static {
-    /// Returns the response to the request in `frame` (header and body), as a frame. `None` closes the connection.
-    fn answer(&self, frame: BytesMut) -> LocalBoxFuture<'static, Option<Bytes>>;
+    /// Returns the response to the request in `frame` (header and body), as a frame. `None` closes the connection. `calls` is
+    /// `None` before the control thread runs.
+    fn answer(
+        &self,
+        frame: BytesMut,
+        calls: Option<Rc<RemoteCalls>>,
+    ) -> LocalBoxFuture<'static, Option<Bytes>>;
 }
 
 /// For stores without voters among the brokers: no API is served.
 pub struct NoApis;
 
 impl ControllerApis for NoApis {
-    fn answer(&self, _frame: BytesMut) -> LocalBoxFuture<'static, Option<Bytes>> {
+    fn answer(
+        &self,
+        _frame: BytesMut,
+        _calls: Option<Rc<RemoteCalls>>,
+    ) -> LocalBoxFuture<'static, Option<Bytes>> {
         Box::pin(async { None })
     }
 }
@@ -39,7 +48,7 @@ const CONNECTIONS_MAX: usize = 4096;
 
 pub(super) async fn accept<A: ControllerApis>(
     listener: Listener,
-    calls: Rc<RemoteCalls>,
+    calls: Option<Rc<RemoteCalls>>,
     demands: Rc<Demands>,
     apis: Rc<A>,
 ) {
@@ -61,7 +70,7 @@ pub(super) async fn accept<A: ControllerApis>(
             match incoming.accept().await {
                 Ok(transport) => {
                     let gate = Gate::new(demands, peer.ip(), transport.is_encrypted());
-                    if let Err(why) = serve(transport, &calls, &gate, apis).await {
+                    if let Err(why) = serve(transport, calls, &gate, apis).await {
                         warn_of_stranger(peer, why, &warned);
                     }
                 }
@@ -103,7 +112,7 @@ struct Answers {
 /// The reason, if the peer may not use this listener.
 async fn serve<A: ControllerApis>(
     transport: Transport,
-    calls: &Rc<RemoteCalls>,
+    calls: Option<Rc<RemoteCalls>>,
     gate: &Gate,
     apis: Rc<A>,
 ) -> Result<(), &'static str> {
@@ -115,9 +124,9 @@ async fn serve<A: ControllerApis>(
         changed: Notify::new(),
         ended: Cell::new(false),
     });
-    let connection = Rc::new(calls.connected());
+    let connection = calls.as_ref().map(|calls| Rc::new(calls.connected()));
     let sender = reactor::spawn(answers.clone().send());
-    let ended = receive(&answers, &connection, gate, &*apis).await;
+    let ended = receive(&answers, calls, connection.as_ref(), gate, &*apis).await;
     answers.end();
     sender.await;
     match ended {
@@ -139,7 +148,8 @@ enum Ended {
 
 async fn receive<A: ControllerApis>(
     answers: &Rc<Answers>,
-    connection: &Rc<RemoteConnection>,
+    calls: Option<Rc<RemoteCalls>>,
+    connection: Option<&Rc<RemoteConnection>>,
     gate: &Gate,
     apis: &A,
 ) -> Result<(), Ended> {
@@ -164,6 +174,8 @@ async fn receive<A: ControllerApis>(
         };
         match frame::split_question(frame) {
             Ok((correlation_id, body)) => {
+                let connection =
+                    connection.ok_or_else(|| Ended::Fault("this node is starting".to_owned()))?;
                 let (answers, connection) = (answers.clone(), connection.clone());
                 answers.unanswered.set(answers.unanswered.get() + 1);
                 reactor::spawn(async move {
@@ -173,7 +185,7 @@ async fn receive<A: ControllerApis>(
                 })
                 .detach();
             }
-            Err(frame) => match apis.answer(frame).await {
+            Err(frame) => match apis.answer(frame, calls.clone()).await {
                 Some(answer) => answers.push(answer),
                 None => return Err(Ended::Fault("a request that is not served here".to_owned())),
             },

@@ -71,6 +71,39 @@ async fn addresses_of(hosts: &[String]) -> Vec<IpAddr> {
     addresses.map(|address| address.ip().to_canonical()).collect()
 }
 
+async fn open(listen: &Endpoint, protection: Protection) -> io::Result<(Listener, Rc<gate::Demands>)> {
+    let listener = crate::machine::address::bind(listen)
+        .await
+        .map_err(|error| io::Error::new(error.source.kind(), taken(&error)))?;
+    let listener = protection.of_listener(listener).map_err(io::Error::other)?;
+    let Protection {
+        connector,
+        tls,
+        hosts,
+        ..
+    } = protection;
+    let demands = gate::Demands {
+        secret: connector.secret().clone(),
+        tls: tls.map(|tls| tls.demand),
+        addresses: match hosts {
+            Some(hosts) => Some(addresses_of(&hosts).await),
+            None => None,
+        },
+        transition: connector.transition().clone(),
+    };
+    Ok((listener, Rc::new(demands)))
+}
+
+/// Opens the listener before the control thread runs, for `apis` alone. It accepts connections until the returned future is dropped.
+pub(super) async fn open_early<A: ControllerApis>(
+    listen: &Endpoint,
+    protection: Protection,
+    apis: Rc<A>,
+) -> io::Result<impl Future<Output = ()> + use<A>> {
+    let (listener, demands) = open(listen, protection).await?;
+    Ok(listener::accept(listener, None, demands, apis))
+}
+
 /// Opens the listener at `listen` when the control thread wants it. Other members connect to `advertised_host` if
 /// `listen` is a wildcard.
 pub fn network(
@@ -81,25 +114,8 @@ pub fn network(
 ) -> OpenNetwork {
     Box::new(move || {
         Box::pin(async move {
-            let listener = crate::machine::address::bind(&listen)
-                .await
-                .map_err(|error| io::Error::new(error.source.kind(), taken(&error)))?;
-            let listener = protection.of_listener(listener).map_err(io::Error::other)?;
-            let Protection {
-                connector,
-                tls,
-                hosts,
-                ..
-            } = protection;
-            let demands = Rc::new(gate::Demands {
-                secret: connector.secret().clone(),
-                tls: tls.map(|tls| tls.demand),
-                addresses: match hosts {
-                    Some(hosts) => Some(addresses_of(&hosts).await),
-                    None => None,
-                },
-                transition: connector.transition().clone(),
-            });
+            let connector = protection.connector.clone();
+            let (listener, demands) = open(&listen, protection).await?;
             let host = if listen.is_wildcard() || listen.host.is_empty() {
                 advertised_host
             } else {
@@ -113,7 +129,7 @@ pub fn network(
                 endpoint,
                 peers: Rc::new(client::MemberPeers { connector }),
                 serve: Box::new(move |calls| {
-                    reactor::spawn(listener::accept(listener, calls, demands, Rc::new(apis))).detach();
+                    reactor::spawn(listener::accept(listener, Some(calls), demands, Rc::new(apis))).detach();
                 }),
             })
         })

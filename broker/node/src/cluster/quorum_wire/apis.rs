@@ -1,5 +1,6 @@
 //! Kafka's APIs on the control listener, if the store is a quorum.
 
+use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -12,10 +13,13 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request as Message};
 use metadata::quorum::{Request, Response};
+use metadata::service::{CallError, RemoteCalls};
 use net::header::RequestHeader;
 use net::message::{decode_request, encode_response};
-use net::messages::{ApiVersionsRequest, ApiVersionsResponse};
-use types::ErrorCode;
+use net::messages::{
+    ApiVersionsRequest, ApiVersionsResponse, UnregisterControllerRequest, UnregisterControllerResponse,
+};
+use types::{BrokerId, ErrorCode};
 
 use super::voter_changes::{CHANGE_TIMEOUT, RaftVoterRequest, answered};
 use super::{Meeting, Replica, asks, describe, responses};
@@ -23,7 +27,7 @@ use crate::cluster::connection_pool::{QUORUM_TIMEOUT, ask_voter};
 use crate::cluster::control_channel::ControllerApis;
 
 /// Key, lowest and highest version.
-const SERVED: [(i16, i16, i16); 11] = [
+const SERVED: [(i16, i16, i16); 12] = [
     // with topic ids, and with the high watermark that the follower knows
     (FetchRequest::KEY, 18, 18),
     (ApiVersionsRequest::KEY, 0, 5),
@@ -37,6 +41,7 @@ const SERVED: [(i16, i16, i16); 11] = [
     (AddRaftVoterRequest::KEY, 0, 0),
     (RemoveRaftVoterRequest::KEY, 0, 0),
     (UpdateRaftVoterRequest::KEY, 0, 0),
+    (UnregisterControllerRequest::KEY, 0, 0),
 ];
 
 /// Answers for the replica of this member.
@@ -45,19 +50,54 @@ pub struct QuorumApis {
 }
 
 impl ControllerApis for QuorumApis {
-    fn answer(&self, frame: BytesMut) -> LocalBoxFuture<'static, Option<Bytes>> {
+    fn answer(
+        &self,
+        frame: BytesMut,
+        calls: Option<Rc<RemoteCalls>>,
+    ) -> LocalBoxFuture<'static, Option<Bytes>> {
         let replica = self.meeting.replica();
-        Box::pin(async move { answer(replica?, frame).await })
+        Box::pin(async move {
+            match Asked::read(frame) {
+                Ok(asked) => answer(replica?, asked, calls).await,
+                Err(reply) => reply,
+            }
+        })
     }
 }
 
 /// A request with its header decoded.
-struct Asked {
+pub(super) struct Asked {
     header: RequestHeader,
     body: Bytes,
 }
 
 impl Asked {
+    /// A request that is served here, and needs the replica. Otherwise the reply, or `None` to close the connection.
+    pub(super) fn read(mut frame: BytesMut) -> Result<Asked, Option<Bytes>> {
+        let header = RequestHeader::split_from(&mut frame).map_err(|_| None)?;
+        let (key, version) = (header.api_key, header.api_version);
+        let asked = Asked {
+            header,
+            body: frame.freeze(),
+        };
+        let is_served = SERVED
+            .into_iter()
+            .any(|(served, lowest, highest)| served == key && (lowest..=highest).contains(&version));
+        match (key == ApiVersionsRequest::KEY, is_served) {
+            (true, true) => {
+                let _who: ApiVersionsRequest = asked.decode().ok_or(None)?;
+                Err(asked.reply(&ApiVersionsResponse(versions(ErrorCode::None))))
+            }
+            (true, false) => Err(unsupported(&asked)),
+            (false, true) => Ok(asked),
+            (false, false) => Err(None),
+        }
+    }
+
+    pub(super) fn key(&self) -> i16 {
+        self.header.api_key
+    }
+
     fn decode<T: Message>(&self) -> Option<T> {
         let decoded = decode_request(self.header.api_version, self.body.clone());
         decoded
@@ -65,7 +105,7 @@ impl Asked {
             .ok()
     }
 
-    fn reply<T: Encodable + HeaderVersion>(&self, response: &T) -> Option<Bytes> {
+    pub(super) fn reply<T: Encodable + HeaderVersion>(&self, response: &T) -> Option<Bytes> {
         let frame = encode_response(self.header.api_version, self.header.correlation_id, response);
         frame
             .map_err(|error| tracing::error!(%error, "an answer that does not fit the protocol"))
@@ -73,21 +113,8 @@ impl Asked {
     }
 }
 
-async fn answer(replica: Replica, mut frame: BytesMut) -> Option<Bytes> {
-    let header = RequestHeader::split_from(&mut frame).ok()?;
-    let version = header.api_version;
-    let asked = Asked {
-        header,
-        body: frame.freeze(),
-    };
-    let key = asked.header.api_key;
-    let (_, lowest, highest) = SERVED.into_iter().find(|(served, ..)| *served == key)?;
-    if !(lowest..=highest).contains(&version) {
-        return match key {
-            ApiVersionsRequest::KEY => unsupported(&asked),
-            _ => None,
-        };
-    }
+async fn answer(replica: Replica, asked: Asked, calls: Option<Rc<RemoteCalls>>) -> Option<Bytes> {
+    let (key, version) = (asked.key(), asked.header.api_version);
     let (server, foreign) = (&replica.server, ErrorCode::InconsistentClusterId.code());
     match key {
         FetchRequest::KEY => {
@@ -100,10 +127,6 @@ async fn answer(replica: Replica, mut frame: BytesMut) -> Option<Bytes> {
                 Response::Fetch(response) => asked.reply(&responses::fetch(&response)),
                 _ => None,
             }
-        }
-        ApiVersionsRequest::KEY => {
-            let _who: ApiVersionsRequest = asked.decode()?;
-            asked.reply(&ApiVersionsResponse(versions(ErrorCode::None)))
         }
         VoteRequest::KEY => {
             let message: VoteRequest = asked.decode()?;
@@ -163,6 +186,18 @@ async fn answer(replica: Replica, mut frame: BytesMut) -> Option<Bytes> {
         AddRaftVoterRequest::KEY => change::<AddRaftVoterRequest>(&replica, &asked).await,
         RemoveRaftVoterRequest::KEY => change::<RemoveRaftVoterRequest>(&replica, &asked).await,
         UpdateRaftVoterRequest::KEY => change::<UpdateRaftVoterRequest>(&replica, &asked).await,
+        UnregisterControllerRequest::KEY => {
+            let request: UnregisterControllerRequest = asked.decode()?;
+            let result = calls?
+                .unregister_controller(BrokerId(request.controller_id))
+                .await;
+            let mut response = UnregisterControllerResponse::default();
+            if let Err(error) = result.map_err(CallError::into_api_error) {
+                (response.error_code, response.error_message) =
+                    (error.code.code(), error.message.map(net::text));
+            }
+            asked.reply(&response)
+        }
         _ => None,
     }
 }

@@ -9,6 +9,7 @@
 
 mod apis;
 mod asks;
+mod bootstrap;
 mod describe;
 mod mapping;
 mod peers;
@@ -17,6 +18,7 @@ mod tagged;
 mod voter_changes;
 
 pub use apis::QuorumApis;
+pub use bootstrap::find_voters;
 pub use describe::{at_version as describe_at_version, described as describe, refused as describe_refused};
 pub use peers::{WireNetwork, peers};
 pub use voter_changes::RaftVoterRequest;

@@ -13,6 +13,8 @@ const NEWCOMER: i32 = 10_000;
 const HOLDING: i32 = 10_001;
 /// In the response to DescribeCluster, without content: the cluster's id is only a proposal.
 const PROPOSAL: i32 = 10_002;
+/// In the error response to DescribeCluster: the id of a node that knows no voters yet.
+const SEARCHING: i32 = 10_020;
 
 const NOTHING: u8 = 0;
 const LOG: u8 = 1;
@@ -36,6 +38,15 @@ pub(super) fn proposal(is_proposal: bool) -> Tagged {
 
 pub(super) fn is_proposal(fields: &Tagged) -> bool {
     fields.contains_key(&PROPOSAL)
+}
+
+pub(super) fn searching(id: i32) -> Tagged {
+    Tagged::from([(SEARCHING, Bytes::copy_from_slice(&id.to_be_bytes()))])
+}
+
+pub(super) fn read_searching(fields: &Tagged) -> Option<i32> {
+    let id = i32::from_be_bytes(fields.get(&SEARCHING)?[..].try_into().ok()?);
+    (id >= 0).then_some(id)
 }
 
 pub(super) fn holding(holding: Holding) -> Tagged {

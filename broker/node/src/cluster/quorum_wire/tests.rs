@@ -198,7 +198,7 @@ async fn ask<T: Request>(apis: &QuorumApis, version: i16, message: &T) -> T::Res
     let mut frame = BytesMut::new();
     header.write(Encoding::Flexible, &mut frame);
     message.encode(&mut frame, version).expect("encodes");
-    let mut answer = apis.answer(frame).await.expect("an answer");
+    let mut answer = apis.answer(frame, None).await.expect("an answer");
     // length, correlation id, no tags
     answer.advance(4);
     assert_eq!(answer.get_i32(), 9);

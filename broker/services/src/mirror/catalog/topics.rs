@@ -71,7 +71,7 @@ pub async fn sync_topics(
         rejection.is_none()
     });
     // Only the controller's broker adopts, because a controller of an earlier release could not read these commands.
-    if node.control.controller() == Some(node.id) {
+    if node.control.controller_broker() == Some(node.id) {
         for chunk in chunks(empty) {
             let count = chunk.len();
             let proven = Box::pin(adoption::fence(main, node, link, chunk)).await;

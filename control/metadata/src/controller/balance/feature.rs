@@ -19,7 +19,7 @@ pub(super) fn check_support(
     image: &ClusterImage,
     is_leaving: impl Fn(BrokerId) -> bool,
 ) -> Result<(), ApiError> {
-    let brokers = image.brokers().values();
+    let brokers = image.nodes().values();
     let older = brokers.filter(|broker| !knows_balancer(broker) && !is_leaving(broker.id));
     let older = Vec::from_iter(older.map(|broker| broker.id.to_string()));
     if older.is_empty() {

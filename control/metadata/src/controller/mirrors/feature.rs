@@ -31,7 +31,7 @@ fn knows_mirrors(features: &[FeatureRange]) -> bool {
 /// Fails if a registered broker has an earlier release.
 pub fn check_mirror_support(image: &ClusterImage) -> Result<(), ApiError> {
     let older = image
-        .brokers()
+        .nodes()
         .values()
         .filter(|broker| !knows_mirrors(&broker.features));
     let older: Vec<String> = older.map(|broker| broker.id.to_string()).collect();

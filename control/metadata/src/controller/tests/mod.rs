@@ -32,6 +32,7 @@ mod log_comparison;
 mod mirrors;
 mod placement;
 mod reassignments;
+mod roles;
 mod tiering;
 mod topics;
 mod walk;

@@ -18,6 +18,14 @@ use crate::store::embedded::snapshot;
 use crate::store::error::{AppendError, DecodeBatchError, LogFault, OpenError, ReadError};
 use crate::store::meta_log::SnapshotId;
 
+/// The latest voters in the metadata log of a data directory, or those of `kafka-storage format`. Changes no file. `None` also for a
+/// damaged log: opening it reports that.
+pub fn stored_voters(data_dir: &Path) -> Option<VoterSet> {
+    let dir = data_dir.join(crate::store::embedded::LOG_DIR);
+    let (found, _repairs) = recover::find(&dir, Before::Superseded).ok()?;
+    voters_record::decode(found.quorum.kraft_voters()?).ok()
+}
+
 /// Invariant: `segments` is not empty, and ascends without gaps.
 pub(super) struct Files {
     pub(super) dir: PathBuf,
