@@ -4,6 +4,7 @@ import base64
 import json
 import re
 
+import chart_controllers
 import chart_scaling
 import chart_updates
 from broker import RINGLOG
@@ -150,6 +151,7 @@ def run(t, image, server):
         server().helm("uninstall", "ringlog", "--namespace=shop")
         assert not server().call("GET", PATHS["ValidatingAdmissionPolicy"])["items"]
 
+    chart_controllers.run(t, server, CHART)
     chart_updates.run(t, server, CHART)
     chart_scaling.run(t, image, server, CHART)
 

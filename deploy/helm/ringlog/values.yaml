@@ -10,6 +10,21 @@ replicas: 3
 # So many of the first brokers vote on the metadata. It cannot change after the installation.
 voters: 3
 
+# Dedicated controllers: the voters are pods of their own, NAME-controller-N with the node ids 9000 + N, and no broker votes. They get the
+# brokers' `config`, `env` and other values, apart from those below. With TLS, the certificate needs *.NAME-controller.NAMESPACE.svc.DOMAIN.
+controllers:
+  # It cannot change after the installation.
+  enabled: false
+  # Empty: 1 CPU and 1 GiB.
+  resources: {}
+  # Neither can change after the installation.
+  storage:
+    size: 10Gi
+    className: ""
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+
 # The job that empties brokers before their pods are removed. Give Helm a --timeout in which their records can be copied.
 decommission:
   enabled: true

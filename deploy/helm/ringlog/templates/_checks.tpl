@@ -1,6 +1,10 @@
 {{/* Rejects values that contradict each other. The schema checks each value by itself. */}}
 {{- define "ringlog.checkValues" -}}
-{{- if lt (int .Values.replicas) (int .Values.voters) }}
+{{- if (.Values.controllers).enabled }}
+{{- if lt (int .Values.replicas) (min 3 (int .Values.voters)) }}
+{{- fail (printf "replicas is %v, but with %v voters, topics get %v replicas" .Values.replicas .Values.voters (min 3 (int .Values.voters))) }}
+{{- end }}
+{{- else if lt (int .Values.replicas) (int .Values.voters) }}
 {{- fail (printf "replicas is %v, but must be at least voters, which is %v" .Values.replicas .Values.voters) }}
 {{- end }}
 {{- if and (.Values.serviceAccount).annotations (not (.Values.serviceAccount).create) }}
@@ -43,6 +47,12 @@
 {{- $founders := $set | default (lookup "v1" "ConfigMap" .Release.Namespace $name) | dig "metadata" "annotations" "ringlog/voters" $voters }}
 {{- if ne $founders $voters }}
 {{- fail (printf "voters must stay %s: it names the first voters, and `ringlog cluster add-voter` adds others" $founders) }}
+{{- end }}
+{{- if lookup "v1" "ConfigMap" .Release.Namespace $name }}
+{{- $hadControllers := not (empty (lookup "v1" "ConfigMap" .Release.Namespace (include "ringlog.controllerName" .))) }}
+{{- if eq $hadControllers (empty (.Values.controllers).enabled) }}
+{{- fail (printf "controllers.enabled must stay %v: the chart cannot replace the voters of a running cluster" $hadControllers) }}
+{{- end }}
 {{- end }}
 {{- if $set }}
 {{- include "ringlog.checkStorage" (list . $set) }}

@@ -8,14 +8,20 @@
 {{ include "ringlog.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
+{{/* The name of the dedicated controllers' objects, and of their headless service. */}}
+{{- define "ringlog.controllerName" -}}
+{{ include "ringlog.name" . | trunc 41 | trimSuffix "-" }}-controller
+{{- end }}
+
+{{/* controllers.yaml renders this and other templates with IsController. The brokers' selector cannot change, so it must not match. */}}
 {{- define "ringlog.selector" -}}
-app.kubernetes.io/name: ringlog
+app.kubernetes.io/name: ringlog{{ if .IsController }}-controller{{ end }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
 {{- define "ringlog.labels" -}}
 {{ include "ringlog.selector" . }}
-app.kubernetes.io/component: broker
+app.kubernetes.io/component: {{ if .IsController }}controller{{ else }}broker{{ end }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}

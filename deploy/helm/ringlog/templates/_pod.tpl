@@ -1,4 +1,4 @@
-{{/* The template of the brokers' pods. A change of it restarts them. */}}
+{{/* The template of the brokers' pods, and of the controllers'. A change of it restarts them. */}}
 {{- define "ringlog.pod" -}}
 {{- $name := include "ringlog.name" . }}
 {{- $external := include "ringlog.externalType" . }}
@@ -79,7 +79,7 @@ spec:
       env:
         - name: POD_NAME
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
-        - name: KAFKA_NODE_ID
+        - name: {{ if .IsController }}POD_INDEX{{ else }}KAFKA_NODE_ID{{ end }}
           valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
         {{- if $zones.enabled }}
         - name: KAFKA_BROKER_RACK
@@ -91,8 +91,13 @@ spec:
         - name: NODE_NAME
           valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
         {{- end }}
+        {{- if .IsController }}
+        - name: KAFKA_NODE_ID
+          value: 900$(POD_INDEX)
+        {{- else }}
         - name: KAFKA_ADVERTISED_LISTENERS
           value: INTERNAL://$(POD_NAME).{{ include "ringlog.domain" . }}:9092{{ if $external }},EXTERNAL://{{ include "ringlog.externalAddress" . }}{{ end }}
+        {{- end }}
         - name: KAFKA_RINGLOG_CLUSTER_SECRET
           valueFrom: {secretKeyRef: {name: {{ .Values.clusterSecretName | default (printf "%s-cluster" $name) | quote }}, key: secret}}
         {{- with .Values.login.secretName }}
@@ -106,10 +111,12 @@ spec:
       envFrom: {{ toJson . }}
       {{- end }}
       ports:
+        {{- if not .IsController }}
         - {name: kafka, containerPort: 9092}
+        {{- end }}
         - {name: control, containerPort: 9093}
         - {name: admin, containerPort: 9644}
-        {{- if .Values.schemaRegistry }}
+        {{- if and .Values.schemaRegistry (not .IsController) }}
         - {name: registry, containerPort: 8081}
         {{- end }}
         {{- if $external }}
@@ -140,7 +147,7 @@ spec:
         {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 8 }}{{ end }}
   volumes:
     - name: config
-      configMap: {name: {{ $name }}}
+      configMap: {name: {{ if .IsController }}{{ include "ringlog.controllerName" . }}{{ else }}{{ $name }}{{ end }}}
     {{- with .Values.tls.secretName }}
     - name: tls
       secret: {secretName: {{ quote . }}, defaultMode: 288} # 0440

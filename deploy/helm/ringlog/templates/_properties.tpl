@@ -2,7 +2,12 @@
 {{- define "ringlog.properties" -}}
 {{- $voters := list }}
 {{- range until (int .Values.voters) }}
+{{- if ($.Values.controllers).enabled }}
+{{- $name := include "ringlog.controllerName" $ }}
+{{- $voters = append $voters (printf "900%d@%s-%d.%s.%s.svc.%s:9093" . $name . $name $.Release.Namespace $.Values.clusterDomain) }}
+{{- else }}
 {{- $voters = append $voters (printf "%d@%s-%d.%s:9093" . (include "ringlog.name" $) . (include "ringlog.domain" $)) }}
+{{- end }}
 {{- end }}
 {{- $protocol := include "ringlog.protocol" . }}
 {{- $all := dict
@@ -70,6 +75,11 @@
 {{- $value = ternary "on" "off" $value }}
 {{- end }}
 {{- $_ := set $all $name $value }}
+{{- end }}
+{{- if .IsController }}
+{{- $all = set (omit $all "listeners" "advertised.listeners" "inter.broker.listener.name") "process.roles" "controller" }}
+{{- else if (.Values.controllers).enabled }}
+{{- $_ := set $all "process.roles" "broker" }}
 {{- end }}
 {{- range $name, $value := $all }}
 {{- /* Without toJson, a million would be written as 1e+06. */}}
