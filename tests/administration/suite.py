@@ -1,7 +1,7 @@
 """Administers three brokers with Kafka's own tools, librdkafka, franz-go's kadm, sarama and `ringlog`.
 
 RINGLOG_TEST_STORE=quorum selects another store than etcd. Most of these tests do not depend on the store. quorum.py tests the voters of
-a quorum, in a cluster of its own.
+a quorum, and controllers.py dedicated controllers, in clusters of their own. RINGLOG_TEST_PART chooses among tools, quorum and controllers.
 """
 
 import os
@@ -10,6 +10,8 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
 
+import controllers
+import parts
 import quorum
 import reassign_command
 import tools
@@ -21,7 +23,7 @@ CONFLUENT = ["describe the cluster", "replication factor and assignments by hand
 GO = [f"{library} {case}" for library in ["kadm", "sarama"] for case in ["create with assignments", "reassign, list, cancel", "elect leaders"]]
 
 
-def run(t):
+def with_tools(t):
     store = (os.environ.get("RINGLOG_TEST_STORE") or "etcd").split(",")[0]
     cluster = Cluster(store, settings=STEADY)
     for node, rack in zip(cluster.nodes, "abc", strict=True):
@@ -38,5 +40,11 @@ def run(t):
             reassign_command.run(t, cluster)
     finally:
         cluster.remove()
+
+
+def run(t):
+    runs = {"tools": with_tools}
     if TARGET == "ringlog":  # Kafka's test clusters have their voters in the properties, which cannot change
-        quorum.run(t)
+        runs |= {"quorum": quorum.run, "controllers": controllers.run}
+    for part in parts.chosen(t, list(runs), []):
+        runs[part](t)
