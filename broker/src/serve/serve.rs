@@ -214,6 +214,7 @@ async fn run_under<G>(
         config.controller_host = Some(address::machine_name().await);
     }
     let bucket = open_bucket(&config, bucket)?;
+    store::check_planned_move(&config)?;
     let kind = store::in_use(&config).scheme();
     let locked = Locked::open_after_predecessor(&config, kind, PREDECESSOR_TIMEOUT).await?;
     let first_dir = locked.first().to_owned();

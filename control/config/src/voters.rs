@@ -121,6 +121,9 @@ impl BrokerConfig {
         self.settings
             .insert(STORE.to_owned(), quorum_url(&voters), Origin::Derived);
         self.store = StoreUrl::Quorum(voters);
+        if let Some(planned) = &mut self.planned_move {
+            planned.from = self.store.clone();
+        }
     }
 
     /// Whether some clients have to authenticate, or need authorization.

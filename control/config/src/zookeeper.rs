@@ -26,7 +26,9 @@ pub struct ZooKeeperTls {
 
 impl ZooKeeperSecurity {
     pub(super) fn read(broker: &Reader<'_>) -> Result<ZooKeeperSecurity, ConfigError> {
-        if !matches!(StoreUrl::of(broker), StoreUrl::ZooKeeper(..)) {
+        let stores = [StoreUrl::named(broker)].into_iter();
+        let mut stores = stores.chain(crate::PlannedMove::of(broker).map(|planned| planned.to));
+        if !stores.any(|store| matches!(store, StoreUrl::ZooKeeper(..))) {
             return Ok(ZooKeeperSecurity::default());
         }
         let sasl_user = sasl_user(&broker.password(JAAS_TEXT).unwrap_or_default()).map_err(|error| {

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use config::{BrokerConfig, Endpoint};
 use metadata::image::ClusterImage;
 use metadata::store::ClusterSecret;
-use net::member_proof::{self, Keys};
+use net::member_proof::{self, Keys, SECRET_BYTES};
 use net::tls::ClientTlsError;
 use net::transport::Transport;
 use reactor::{PortClass, Socket};
@@ -147,23 +147,22 @@ impl Connector {
         Ok(transport)
     }
 
+    /// A broker that has missed a move of the metadata may meet others that know only its second secret.
     async fn open_and_prove(&self, endpoint: &Endpoint) -> io::Result<Transport> {
+        match (self.prove(endpoint, self.secret.bytes()).await, self.secret.other()) {
+            (Err(error), other @ Some(_)) if error.kind() == io::ErrorKind::PermissionDenied => self.prove(endpoint, other).await,
+            (proven, _) => proven,
+        }
+    }
+
+    async fn prove(&self, endpoint: &Endpoint, key: Option<&[u8; SECRET_BYTES]>) -> io::Result<Transport> {
         let transport = self.connect_unproven(endpoint).await?;
         let (address, secret) = (transport.peer_addr(), &self.secret);
-        let Some(current) = secret.bytes() else {
+        let Some(current) = key else {
             return Ok(transport);
         };
-        let (other, earlier) = (None, secret.unstretched());
-        match member_proof::prove(
-            &transport,
-            Keys {
-                current,
-                other,
-                earlier,
-            },
-        )
-        .await
-        {
+        let keys = Keys { current, other: None, earlier: secret.unstretched() };
+        match member_proof::prove(&transport, keys).await {
             Ok(()) => Ok(transport),
             // A broker of an earlier version has closed the connection.
             Err(error) if is_closed(&error) && !secret.is_required() => self.open(address, endpoint).await,

@@ -1,10 +1,10 @@
 //! Configuration of the store that `ringlog.store` names.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::{BrokerConfig, PlannedMove, StoreUrl};
+use config::{BrokerConfig, DirectoryUse, PlannedMove, StoreUrl};
 use metadata::quorum::{ReplicaKey, Timers, Voter, VoterSet};
 use metadata::store::kraft::QuorumConfig;
 #[cfg(feature = "etcd")]
@@ -18,6 +18,7 @@ use net::member_proof::{earlier_secret_of, secret_of};
 use types::BrokerId;
 
 use crate::cluster::connector::Connector;
+use crate::log_dirs::directory_use;
 use crate::cluster::quorum_wire::{Meeting, WireNetwork};
 use crate::tls::Certificates;
 #[cfg(any(feature = "etcd", feature = "zookeeper"))]
@@ -31,6 +32,11 @@ pub enum StoreConfigError {
     #[cfg(any(feature = "etcd", feature = "zookeeper"))]
     #[error(transparent)]
     Tls(#[from] StoreTlsError),
+    #[error(
+        "this broker's directory is new, so it cannot know whether the cluster has moved. Start it with the cluster's present store in \
+         ringlog.store, and without ringlog.store.next"
+    )]
+    NewDuringMove,
     #[error("{0} is set without {1}")]
     Alone(&'static str, &'static str),
 }
@@ -44,6 +50,15 @@ pub fn cluster_secret(config: &BrokerConfig) -> ClusterSecret {
             config.cluster_secret_required,
         ),
         None => ClusterSecret::default(),
+    }
+}
+
+/// Timeline otherwise: a broker gets an empty disk after a move, and founds a second cluster in the previous store.
+pub fn check_planned_move(config: &BrokerConfig) -> Result<(), StoreConfigError> {
+    let is_new = |dir: &PathBuf| matches!(directory_use(dir), DirectoryUse::New | DirectoryUse::Formatted);
+    match config.planned_move.is_some() && config.log_dirs.first().is_some_and(is_new) {
+        true => Err(StoreConfigError::NewDuringMove),
+        false => Ok(()),
     }
 }
 
@@ -174,7 +189,7 @@ fn etcd_files(config: &BrokerConfig) -> Result<Option<StoreTlsFiles>, StoreConfi
 
 #[cfg(test)]
 mod tests {
-    use config::{DirectoryUse, Settings};
+    use config::Settings;
 
     use super::*;
 

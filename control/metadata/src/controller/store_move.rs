@@ -36,6 +36,10 @@ pub enum StoreCommand {
 pub struct StoreMove {
     pub from: String,
     pub to: String,
+    /// The next store's address, and the brokers that have checked it. Only they import the log, and only there. Timeline otherwise: a
+    /// broker returns with an outdated address, or after that store was emptied. It imports the log again, and leads a second cluster.
+    pub address: String,
+    pub importers: Vec<BrokerId>,
     /// The offset of this record. The controller sets it.
     pub offset: i64,
     /// The voters if the next store is a quorum.
@@ -73,7 +77,7 @@ pub(crate) fn continuation(ended: &ClusterImage) -> (Record, MetadataPosition) {
 
 /// The registered brokers whose release cannot move. One that is down would return, ignore the end, and lead the old log.
 pub(crate) fn brokers_without_moves(image: &ClusterImage) -> impl Iterator<Item = BrokerId> {
-    let older = image.brokers().values().filter(|broker| {
+    let older = image.nodes().values().filter(|broker| {
         let mut features = broker.features.iter();
         !features.any(|feature| feature.name == STORE_ENDED_FEATURE)
     });
@@ -94,7 +98,7 @@ pub(super) fn decide(
         return Ok(Decision { response, records });
     }
     let is_voter = |id| next.voters.iter().any(|voter| voter.id == id);
-    let needed = image.brokers().values();
+    let needed = image.nodes().values();
     let unprepared = needed
         .filter(|broker| !broker.fenced || is_voter(broker.id))
         .find(|broker| !prepared.contains(&broker.incarnation_id));

@@ -227,7 +227,7 @@ impl Runner {
         if records.is_empty() {
             return Ok(None);
         }
-        let mut plan = Plan::within(self.state.log.batch_bytes_max());
+        let mut plan = Plan::within(self.state.log().batch_bytes_max());
         let (image, delta) = match self.seen.image.apply(&records) {
             Ok(applied) => applied,
             Err(error) => {
@@ -300,7 +300,7 @@ impl Runner {
 
     fn decide(&self, calls: Vec<Call>) -> Group {
         let mut group = Group {
-            plan: Plan::within(self.state.log.batch_bytes_max()),
+            plan: Plan::within(self.state.log().batch_bytes_max()),
             image: self.seen.image.clone(),
             delta: Delta::default(),
             answers: Vec::with_capacity(calls.len()),

@@ -53,10 +53,10 @@ impl fmt::Debug for LogReader {
 
 pub(super) async fn serve(state: Rc<SharedState>, mut reads: mailbox::Receiver<Read>) {
     while let Some((from, answer)) = reads.recv().await {
-        let (start, end) = (state.log.start_offset(), state.log.end_offset());
+        let (start, end) = (state.log().start_offset(), state.log().end_offset());
         let batches = match from.max(start) {
             from if from >= end => Vec::new(),
-            from => match reactor::timeout(READ_TIMEOUT, state.log.read(from, PART_BYTES)).await {
+            from => match reactor::timeout(READ_TIMEOUT, state.log().read(from, PART_BYTES)).await {
                 Ok(Ok(batches)) if !batches.is_empty() => batches,
                 _ => continue,
             },

@@ -28,9 +28,11 @@ use crate::store::{Member, Opened, SnapshotId, StoreConfig, Successor};
 const HOLD_OFF: Duration = Duration::from_millis(400);
 /// Pause after the next store has rejected the log.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// How often a broker without a controller asks whether the cluster has moved.
+/// How often a broker without its store or its session asks whether the cluster has moved.
 const ASK_EVERY: Duration = Duration::from_millis(250);
-/// The same for a starting broker. The first pause outlasts the sessions that the previous store has granted.
+/// How long a broker that was left behind may wait for a read or an append of the previous store, which may never answer.
+const FOLLOW_TIMEOUT: Duration = Duration::from_secs(2);
+/// How often a starting broker asks. The first pause outlasts the sessions that the previous store has granted.
 const ASK_AT_START_EVERY: Duration = Duration::from_secs(3);
 
 /// Messages leave out the default of `ringlog.store.prefix`.
@@ -58,6 +60,7 @@ pub(super) struct Relocation {
     next: Option<(String, Successor)>,
     /// An earlier process has moved already, and the configuration still names both stores.
     had_moved: bool,
+    is_switching: Cell<bool>,
     has_moved: Cell<bool>,
     /// The cluster has moved without this broker.
     is_left_behind: Cell<bool>,
@@ -80,6 +83,7 @@ impl Relocation {
             current,
             next: next.map(|next| (next.address, Successor::new(next.config, member.clone()))),
             had_moved,
+            is_switching: Cell::new(false),
             has_moved: Cell::new(false),
             is_left_behind: Cell::new(false),
             cluster_id: member.cluster_id.clone(),
@@ -125,7 +129,9 @@ impl Relocation {
         seen: &mut Replayed,
         has_ended_it: bool,
     ) -> Result<Delta, ServiceFault> {
-        let to = last_move(&seen.image).map(|last| last.to).unwrap_or_default();
+        let last = last_move(&seen.image).ok_or_else(|| cannot_follow("the log has ended without a successor"))?;
+        let (to, is_meant) = (last.to, self.next().is_some_and(|(address, _)| *address == last.address));
+        let may_import = is_meant && last.importers.contains(&state.me.id);
         let successor = self.successor(&to)?;
         tracing::info!(
             offset = seen.next.0,
@@ -143,7 +149,7 @@ impl Relocation {
         log_writes.set(Obstacle::Move, Some(&format!("the metadata is moving to {to}")));
         let mut said = String::new();
         let first = loop {
-            match successor.prepare(&image, hold_off).await {
+            match successor.prepare(&image, hold_off, may_import).await {
                 Ok(first) => break first,
                 Err(error) => {
                     let reason = format!("the metadata cannot move to {to}: {error}");
@@ -173,6 +179,7 @@ impl Relocation {
         first: Option<(SnapshotId, Vec<u8>)>,
         state: Option<&SharedState>,
     ) -> Result<Opened, ServiceFault> {
+        self.is_switching.set(true);
         state.inspect(|state| state.log().close());
         let opened = successor.open(first).await.map_err(cannot_follow)?;
         self.has_moved.set(true);
@@ -205,23 +212,30 @@ impl Relocation {
         }
     }
 
-    /// Runs beside a broker that is prepared for a move, until it has moved.
-    pub(super) async fn watch(state: Rc<SharedState>) {
+    /// Runs beside a broker that is prepared for a move. Resolves only if the broker must restart to follow it.
+    pub(super) async fn watch(state: &SharedState) -> ServiceFault {
         let own = &state.relocation;
         while let Some((_, next)) = own.next() {
             reactor::sleep(ASK_EVERY).await;
-            if (state.controller().is_none() || state.suspicion().is_some())
-                && own.find(state.offset()).await.as_deref() == Some(next.config.kind())
+            let has_lost_store = state.metrics().log_writes().refusal().is_some();
+            let kind = next.config.kind();
+            if (has_lost_store || !state.session.is_live(reactor::now()))
+                && own.find(state.offset()).await.as_deref() == Some(kind)
                 && own.next().is_some()
             {
                 own.is_left_behind.set(true);
                 state.changed().notify_waiters();
+                reactor::sleep(FOLLOW_TIMEOUT).await;
+                if own.next().is_some() && !own.is_switching.get() {
+                    return ServiceFault::LeftBehind(kind);
+                }
             }
         }
+        std::future::pending().await
     }
 
     /// The kind of store to which the cluster has moved after `known`, if that can be proved now.
-    async fn find(&self, known: Offset) -> Option<String> {
+    pub(super) async fn find(&self, known: Offset) -> Option<String> {
         let cluster_id = self.cluster_id.as_deref()?;
         if planted::is(Bug::MoveNotSought) {
             return None;

@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::future::Future;
 use std::io;
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -190,7 +191,13 @@ pub(super) async fn prepare(
     let relocation = Relocation::new(config.store, config.next_store, &member, peers.clone());
     let opening = store_watch.while_opening(MetaLog::open(relocation.store(), &member));
     let Opened { log, cluster_id } = match relocation.unless_moved(Offset::ZERO, opening).await {
-        Ok(opened) => opened?,
+        Ok(Ok(opened)) => opened,
+        // An operator may have deleted the previous store's keys.
+        Ok(Err(error @ OpenError::WentBack { found: Offset::ZERO, .. })) => match relocation.find(Offset::ZERO).await {
+            Some(kind) => relocation.join(&kind, None).await?,
+            None => return Err(error.into()),
+        },
+        Ok(Err(error)) => return Err(error.into()),
         Err(kind) => relocation.join(&kind, None).await?,
     };
     let timing = &config.broker.cluster;
@@ -316,15 +323,15 @@ pub(super) async fn serve(
         reactor::spawn(async move { state.follow_controller().await }).detach();
         reactor::spawn(runner.watch.clone().resign_if_stalled(runner.session.clone())).detach();
         let is_prepared = runner.state.relocation.next().is_some();
-        if is_prepared {
-            reactor::spawn(Relocation::watch(runner.state.clone())).detach();
-        }
         if is_prepared || !runner.state.log().is_local() {
             reactor::spawn(runner.watch.clone().ask_store()).detach();
         }
     }
     let member = membership.clone();
-    let superseded = Box::pin(async move { member.superseded().await });
+    let superseded = Box::pin(async move {
+        let (superseded, left_behind) = (member.superseded(), Relocation::watch(&member.state));
+        select(pin!(superseded), pin!(left_behind)).await.factor_first().0
+    });
     reactor::spawn(async move {
         while let Some(command) = ordered.recv().await {
             let membership = membership.clone();

@@ -37,6 +37,8 @@ pub(super) struct MemberStore {
     directory: Option<DirectoryId>,
     next: Option<String>,
     has_old_setting: bool,
+    /// A digest of `ringlog.cluster.secret`. Brokers prove the secret of a shared store until they leave it, so a typo would show too late.
+    secret_digest: Option<Vec<u8>>,
     /// Why it cannot use its next store.
     obstacle: Option<String>,
 }
@@ -68,6 +70,7 @@ pub(super) async fn answer(state: &SharedState, with_check: bool) -> MemberStore
         directory: state.me.log_dirs.first().copied(),
         next: relocation.next().map(|(address, _)| address.clone()),
         has_old_setting: relocation.has_old_setting(),
+        secret_digest: state.me.secret.digest(image.cluster_id()).filter(|_| with_check),
         obstacle,
     }
 }
@@ -94,7 +97,7 @@ pub(super) async fn run(
     action: StoreAction,
 ) -> Result<StoreStatus, CallError> {
     let (image, peers, with_check) = (state.image(), router.peers(), action != StoreAction::Status);
-    let asked = image.brokers().values().map(async |broker| {
+    let asked = image.nodes().values().map(async |broker| {
         let answer = match (&peers, control_endpoint(broker)) {
             _ if broker.id == state.me.id => Some(answer(state, with_check).await),
             (Some(peers), Some(endpoint)) => ask(&**peers, &endpoint, with_check).await,
@@ -117,16 +120,20 @@ pub(super) async fn run(
     };
     let voters = first_voters(&next.config, &answers, &mut status.obstacles);
     if action == StoreAction::Move && status.obstacles.is_empty() {
+        let prepared = || {
+            let answered = answers.iter().filter_map(|(broker, answer)| Some((broker.id, answer.as_ref()?)));
+            answered.filter(|(_, answer)| answer.next.as_ref() == Some(&address))
+        };
         let next = StoreMove {
             from: status.store.clone(),
             to: next.config.kind().to_owned(),
+            address: address.clone(),
+            importers: prepared().map(|(id, _)| id).collect(),
             offset: 0,
             voters,
         };
         status.previous = Some(std::mem::replace(&mut status.store, next.to.clone()));
-        let prepared = answers.iter().filter_map(|(_, answer)| answer.as_ref());
-        let prepared = prepared.filter(|answer| answer.next.as_ref() == Some(&address));
-        let prepared = prepared.map(|answer| answer.incarnation_id).collect();
+        let prepared = prepared().map(|(_, answer)| answer.incarnation_id).collect();
         router
             .call(Request::Store(StoreCommand::End { next, prepared }))
             .await?;
@@ -159,9 +166,14 @@ fn status(state: &SharedState, answers: &Answers<'_>) -> StoreStatus {
 /// A fenced broker is none: it follows later, or stops with the remedy.
 fn obstacles(image: &ClusterImage, answers: &Answers<'_>, address: &str) -> Vec<String> {
     let older: Vec<BrokerId> = brokers_without_moves(image).collect();
+    let mut answered = answers.iter().filter_map(|(broker, answer)| Some((broker.id, answer.as_ref()?)));
+    let first = answered.find(|(_, answer)| answer.next.is_some());
     let of_broker = |(broker, answer): &(&BrokerImage, Option<MemberStore>)| {
         let why = match answer {
             _ if older.contains(&broker.id) => "has an earlier release: upgrade or unregister it".to_owned(),
+            _ if image.broker(broker.id).is_none() => {
+                "is a dedicated controller: make brokers the voters, and unregister it".to_owned()
+            }
             None if broker.fenced => return None,
             None => "does not answer".to_owned(),
             Some(MemberStore { next: None, .. }) => format!("lacks ringlog.store.next={address}"),
@@ -169,6 +181,9 @@ fn obstacles(image: &ClusterImage, answers: &Answers<'_>, address: &str) -> Vec<
                 next: Some(other), ..
             }) if other != address => {
                 format!("has ringlog.store.next={other}, and another broker has {address}")
+            }
+            Some(answer) if first.is_some_and(|(_, first)| first.secret_digest != answer.secret_digest) => {
+                format!("has another ringlog.cluster.secret than broker {}", first?.0)
             }
             Some(answer) => format!("cannot use {address}: {}", answer.obstacle.as_ref()?),
         };

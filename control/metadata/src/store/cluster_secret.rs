@@ -4,6 +4,8 @@ use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use ring::hmac;
+
 /// Length of a secret in bytes.
 pub const SECRET_BYTES: usize = 32;
 
@@ -46,6 +48,12 @@ impl ClusterSecret {
     /// A second secret that other brokers may prove during a move.
     pub fn other(&self) -> Option<&[u8; SECRET_BYTES]> {
         self.known().nth(1)
+    }
+
+    /// Equal on brokers with the same configured secret.
+    pub(crate) fn digest(&self, cluster_id: &str) -> Option<Vec<u8>> {
+        let key = hmac::Key::new(hmac::HMAC_SHA256, self.0.configured.as_ref()?);
+        Some(hmac::sign(&key, format!("ringlog digest {cluster_id}").as_bytes()).as_ref().to_vec())
     }
 
     fn known(&self) -> impl Iterator<Item = &[u8; SECRET_BYTES]> {

@@ -169,8 +169,13 @@ pub enum OpenError {
     /// The store answers, but rejects our requests.
     #[error("{0}")]
     Store(StoreError),
-    #[error("the store has a log of this cluster that has not ended: choose another ringlog.store.prefix")]
+    #[error("the store has a log of this cluster that has not ended: if no broker uses it, delete the keys of that prefix")]
     InUse,
+    #[error(
+        "no broker has written the metadata there, and this one must not: it was away during the move, or has another \
+         ringlog.store.next than the brokers had. If they run, give it the address of their store"
+    )]
+    NotImported,
     #[error("the first snapshot of the next store: {0}")]
     FirstSnapshot(AppendError),
     #[error("the store's snapshot {name} is incomplete: {what}")]

@@ -64,12 +64,13 @@ impl Successor {
         }
     }
 
-    /// Gives the store its first image. In a shared store, another broker gets `hold_off` to do that for all. A replica of a quorum
-    /// writes its own: the result is that snapshot, for [`Successor::open`].
+    /// Gives the store its first image. In a shared store, another broker gets `hold_off` to do that for all; without
+    /// `may_import`, it has to. A replica of a quorum writes its own: the result is that snapshot, for [`Successor::open`].
     pub async fn prepare(
         &self,
         first: &ClusterImage,
         hold_off: Duration,
+        may_import: bool,
     ) -> Result<Option<(SnapshotId, Vec<u8>)>, OpenError> {
         let position = first.position();
         let id = SnapshotId {
@@ -85,6 +86,9 @@ impl Successor {
                 return Ok(None);
             }
             reactor::sleep(LOOK_EVERY).await;
+        }
+        if !may_import {
+            return Err(OpenError::NotImported);
         }
         let bytes = encode(id, first).await?;
         import.run(id, &bytes, &self.member.secret).await?;

@@ -8,7 +8,7 @@ use engine::planted::{self, Bug};
 use types::{BrokerId, Offset};
 use uuid::Uuid;
 
-use super::entry;
+use super::entry::{self, VALUE_BYTES_MAX};
 use super::keys::Keys;
 use super::log::Backoff;
 use super::open::{SharedConfig, new_id, read, read_range};
@@ -20,8 +20,6 @@ use crate::store::error::OpenError;
 use crate::store::kv::{KeyRange, KeyValue, Order, Outcome, Rejection, Step, Store, StoreError, Transaction};
 use crate::store::meta_log::SnapshotId;
 
-/// Every store accepts values of this size.
-const CHUNK_BYTES: usize = 128 << 10;
 /// Keys read to find out whether another program uses the prefix.
 const FOREIGN_KEYS: usize = 100;
 
@@ -85,7 +83,7 @@ impl<'a> Import<'a> {
         let snapshot = SnapshotHead {
             id,
             name,
-            chunk_count: bytes.len().div_ceil(CHUNK_BYTES),
+            chunk_count: bytes.len().div_ceil(VALUE_BYTES_MAX),
             size_bytes: bytes.len(),
             log_start: id.end_offset,
             cost: 0,
@@ -104,9 +102,12 @@ impl<'a> Import<'a> {
                 self.write(vec![put(self.keys.cluster_id(), None, value)]).await?;
                 continue;
             }
-            for (number, chunk) in bytes.chunks(CHUNK_BYTES).enumerate() {
+            for (number, chunk) in bytes.chunks(VALUE_BYTES_MAX).enumerate() {
                 let key = self.keys.chunk(&snapshot.name, number);
-                self.write(vec![put(key, None, chunk.to_vec())]).await?;
+                // ZooKeeper also rejects a write while another broker creates the folder.
+                while !self.write(vec![put(key.clone(), None, chunk.to_vec())]).await?
+                    && read(self.store, &key).await?.is_none()
+                {}
             }
             if self.write(self.steps(&content, &snapshot, secret).await?).await? {
                 break;
