@@ -22,11 +22,13 @@ use crate::scenario::Scenario;
 use crate::{metadata, replicas, requests, steps};
 
 const SECRET: &str = "ringlog.cluster.secret=0123456789abcdef0123456789abcdef";
-/// Longer than the brokers' check of the next store.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(6);
+/// Longer than a survey waits for a broker whose machine is off.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const TOPIC_EVERY: Duration = Duration::from_millis(150);
 /// About the time from the command to the first controller in the next store.
 const MOVE_MS: u64 = 300;
+/// A broker that stops before the end of its first start counts as new, and rejects `ringlog.store.next`.
+const FIRST_START: Duration = Duration::from_millis(500);
 /// No voter of a quorum, so a move does not wait for it.
 const LAST: usize = 3;
 
@@ -58,7 +60,9 @@ impl Scenario for StoreMove {
     }
 
     fn live(seed: u64, cluster: &mut Cluster) -> Result<(), Violation> {
+        steps::find_controller(cluster)?;
         steps::make_topic(cluster)?;
+        steps::step(cluster, FIRST_START)?;
         let created = Rc::new(RefCell::new(Vec::new()));
         let mut clients = steps::start_clients(cluster);
         for (number, pair) in route(seed).windows(2).enumerate() {

@@ -77,11 +77,9 @@ pub(super) async fn answer(state: &SharedState, with_check: bool) -> MemberStore
 
 /// `None` without an answer, and from an earlier release.
 pub(super) async fn ask(peers: &dyn Peers, at: &Endpoint, with_check: bool) -> Option<MemberStore> {
-    let asked = async {
-        let peer = peers.connect(at).await?;
-        peer.ask(Question::Store { with_check }.encode()).await
-    };
-    let timeout = ANSWER_TIMEOUT + if with_check { CHECK_TIMEOUT } else { Duration::ZERO };
+    let peer = reactor::timeout(ANSWER_TIMEOUT, peers.connect(at)).await.ok()?.ok()?;
+    let asked = peer.ask(Question::Store { with_check }.encode());
+    let timeout = ANSWER_TIMEOUT + CHECK_TIMEOUT * u32::from(with_check);
     match Reply::decode(&reactor::timeout(timeout, asked).await.ok()?.ok()?) {
         Ok(Reply::Store(answer)) => Some(*answer),
         Ok(_) | Err(_) => None,
