@@ -138,7 +138,7 @@ def of_cluster(t, cleanup):
     cluster.create_topic("ledger", 3)
     cluster.create_topic("slow", 1, **{"retention.ms": "123456789"})
     cluster.run("quota", "set", "--user", "reader", "consumer_byte_rate=12345678")
-    command(["sh", "-c", f"echo correct-horse | {RINGLOG} user create reader --password-stdin --bootstrap {cluster.bootstrap}"])
+    command(["sh", "-c", f"echo correct-horse | {RINGLOG} user create reader --password-file /dev/stdin --bootstrap {cluster.bootstrap}"])
     before, ledger = cluster.lasting_state(), Ledger(cluster, cleanup)
     with t.case("ZooKeeper to a quorum under transactions"):
         move(t, cluster, ledger, cluster.quorum_url())
