@@ -17,7 +17,8 @@ def differences(node):
 
 
 def run(t):
-    common = {"min.insync.replicas": "2", "allow.everyone.if.no.acl.found": "true", "delegation.token.secret.key": KEYS[0]}
+    common = {"min.insync.replicas": "2", "allow.everyone.if.no.acl.found": "true", "delegation.token.secret.key": KEYS[0],
+              "ringlog.cluster.secret": "known only to these three brokers"}
     cluster = Cluster("quorum", name="misconfigured", settings={**STEADY, **common, "log.retention.hours": "1"})
     t.keep(*cluster.nodes)
     first, odd = cluster[1], cluster[3]
