@@ -252,31 +252,37 @@ def longer_session(scene):
     logs(second.start(), "override ringlog.store.lease.ms", "5000")
 
 
-def survives_a_large_topic(scene, url):
-    broker = scene.broker(url, {"metadata.log.max.record.bytes.between.snapshots": "500000"}).start()
-    create(broker, "large", 9000)
+def survives_a_large_topic(scene, url, partitions):
+    """The change and the snapshot after it are both above SMALL_LIMIT."""
+    broker = scene.broker(url, {"metadata.log.max.record.bytes.between.snapshots": SMALL_LIMIT}).start()
+    create(broker, "large", partitions)
     create(broker, "small")
-    broker.stop()
+    logs(broker, "INFO", "metadata snapshot")
+    broker.kill()
     assert "WARN" not in "".join(line for line in broker.output().splitlines() if "snapshot" in line), broker.tail()
     with Wire(broker.start().address) as wire:
-        assert len(Metadata.of(wire, "large").partitions) == 9000
+        assert len(Metadata.of(wire, "large").partitions) == partitions
 
 
 def small_etcd(scene):
     """a large topic in an etcd that accepts requests of 128 KiB"""
-    survives_a_large_topic(scene, scene.store(OwnEtcd("--max-request-bytes", str(SMALL_LIMIT))).url)
+    survives_a_large_topic(scene, scene.store(OwnEtcd("--max-request-bytes", str(SMALL_LIMIT))).url, 3000)
 
 
-def small_and_slow_zookeeper(scene):
-    """a large topic in a ZooKeeper that accepts requests of 128 KiB, behind 5 Mbit/s"""
-    zookeeper = scene.store(OwnZooKeeper({"jute.maxbuffer": SMALL_LIMIT}))
-    survives_a_large_topic(scene, f"zookeeper://127.0.0.1:{scene.slow_link(zookeeper.ports[0], 625_000)}")
+def small_zookeeper(scene):
+    """a large topic in a ZooKeeper that accepts requests of 128 KiB"""
+    survives_a_large_topic(scene, scene.store(OwnZooKeeper({"jute.maxbuffer": SMALL_LIMIT})).url, 3000)
+
+
+def slow_zookeeper(scene):
+    """a large topic in a ZooKeeper behind 5 Mbit/s"""
+    survives_a_large_topic(scene, f"zookeeper://127.0.0.1:{scene.slow_link(scene.store(OwnZooKeeper({})).ports[0], 625_000)}", 9000)
 
 
 def slow_etcd(scene):
     """a large topic in an etcd behind 5 Mbit/s"""
-    survives_a_large_topic(scene, f"etcd://127.0.0.1:{scene.slow_link(scene.store(OwnEtcd()).ports[0], 625_000)}")
+    survives_a_large_topic(scene, f"etcd://127.0.0.1:{scene.slow_link(scene.store(OwnEtcd()).ports[0], 625_000)}", 9000)
 
 
-CASES = [secured_zookeeper, etcd_certificates, small_and_slow_zookeeper, small_etcd, longer_session, self_signed_etcd, learner_first]
-LONG_CASES = [idle_watch, slow_etcd]
+CASES = [secured_zookeeper, etcd_certificates, longer_session, small_zookeeper, small_etcd, self_signed_etcd, learner_first]
+LONG_CASES = [idle_watch, slow_zookeeper, slow_etcd]

@@ -5,6 +5,10 @@ Then runs a broker on such stores: broker_cases.py. RINGLOG_TEST_PART=contract,b
 
 import os
 import shutil
+import sys
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
 
 import broker_cases
 import parts
