@@ -43,7 +43,7 @@ pub enum Question {
     Clock,
     /// Gets the id of each impaired broker, with the cause as text. Needs DESCRIBE on the cluster.
     Impairments,
-    /// Gets the broker's address as a voter in the metadata log if it does not answer there, or `null`. Needs DESCRIBE on the cluster.
+    /// Gets id and logged address of each voter that does not answer there: this broker, or a dedicated controller. Needs DESCRIBE on the cluster.
     WrongAddress,
     /// Gets a [`config::SettingsComparison`] of all live brokers. Needs DESCRIBE_CONFIGS on the cluster.
     Settings,

@@ -236,7 +236,7 @@ async fn run_under<G>(
             life.stop();
             return Ok(locked.check_no_reuse()?);
         };
-        config.set_voters(voters);
+        config.set_voters(voters, log_dirs::was_member(&first_dir));
     }
     let config = Arc::new(config);
     let connector = Connector::to_brokers(&config, secret.clone())?.sharing(&transition, &reachability);

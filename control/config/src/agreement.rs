@@ -63,6 +63,23 @@ const MUST_AGREE: &[&str] = &[
     REMOTE_URL,
 ];
 
+/// Whether the active controller acts on this one of [`MUST_AGREE`].
+fn concerns_controller(name: &str) -> bool {
+    const NAMES: &[&str] = &[
+        "authorizer.class.name",
+        "delegation.token.secret.key",
+        "min.insync.replicas",
+        "unclean.leader.election.enable",
+        "broker.session.timeout.ms",
+        "delete.topic.enable",
+        "ringlog.delete.protection",
+        "ringlog.balance",
+        REMOTE_URL,
+    ];
+    const ENDINGS: &[&str] = &["num.partitions", "replication.factor", "min.isr"];
+    NAMES.contains(&name) || ENDINGS.iter().any(|ending| name.ends_with(ending))
+}
+
 /// The result of comparing the live brokers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SettingsComparison {
@@ -86,16 +103,11 @@ pub struct SettingValue {
 }
 
 impl BrokerConfig {
-    /// The values from the start of this process. An unset one is empty. A dedicated controller serves no clients and has none.
+    /// The values from the start of this process. An unset one is empty. A dedicated controller has only those that it acts on.
     /// `digest` replaces each secret.
     pub fn settings_to_agree(&self, digest: &dyn Fn(&str) -> String) -> Overrides {
         let (layers, none) = (Layers::started_with(self.settings().values()), Overrides::new());
         let resolve = |owner, name| layers.resolve(owner, table::find(owner, name)?, &none);
-        if let Some(Value::List(roles)) = resolve(Owner::Broker, "process.roles")
-            && roles == ["controller"]
-        {
-            return Overrides::new();
-        }
         let text = |name: &'static str| match name {
             // The topic's property takes the hours and the minutes into account.
             "log.retention.ms" => resolve(Owner::Topic, "retention.ms").map(|value| value.to_string()),
@@ -110,6 +122,7 @@ impl BrokerConfig {
         };
         let pairs = MUST_AGREE
             .iter()
+            .filter(|name| !self.is_dedicated_controller() || concerns_controller(name))
             .map(|name| ((*name).to_owned(), text(name).unwrap_or_default()));
         pairs.collect()
     }

@@ -1,5 +1,5 @@
-//! Kafka's way to name a quorum: `controller.quorum.voters`, or `controller.quorum.bootstrap.servers`. It selects the store unless `ringlog.store` is set, or the
-//! directory belongs to a cluster with another store.
+//! Kafka's way to name a quorum: `controller.quorum.voters`, or `controller.quorum.bootstrap.servers`. It selects the store unless
+//! `ringlog.store` is set, or the directory belongs to a cluster with another store.
 
 use std::path::Path;
 
@@ -116,8 +116,16 @@ impl BrokerConfig {
         !names_all && voters.iter().any(|(_, voter)| !voter.is_loopback())
     }
 
-    /// Takes the voters that the bootstrap servers have led to.
-    pub fn set_voters(&mut self, voters: Vec<(i32, Endpoint)>) {
+    /// Takes the voters that the bootstrap servers have led to. A node that `was_member` may have moved since, so its own address
+    /// comes from its listeners, as in Kafka.
+    pub fn set_voters(&mut self, mut voters: Vec<(i32, Endpoint)>, was_member: bool) {
+        let named = ["advertised.listeners", "listeners"].map(|list| controller_endpoint(&reader(&self.settings), list));
+        let mut named = named.into_iter().flatten();
+        if let Some(address) = named.find(|at| !at.host.is_empty() && !at.is_wildcard() && at.port != 0)
+            && let Some((_, own)) = voters.iter_mut().find(|(id, _)| *id == self.node_id && was_member)
+        {
+            *own = address;
+        }
         self.settings
             .insert(STORE.to_owned(), quorum_url(&voters), Origin::Derived);
         self.store = StoreUrl::Quorum(voters);

@@ -43,14 +43,14 @@ pub fn feature(config: &BrokerConfig, cluster_id: &str) -> FeatureRange {
     }
 }
 
-/// Compares the values in effect on the brokers that are not fenced. A setting counts only for the brokers that register it.
+/// Compares the values in effect on the nodes that are not fenced. A setting counts only for the nodes that register it.
 pub fn compare(image: &ClusterImage) -> SettingsComparison {
     let mut comparison = SettingsComparison::default();
     let mut by_setting: BTreeMap<String, BTreeMap<String, BTreeSet<i32>>> = BTreeMap::new();
-    for broker in image.brokers().values().filter(|broker| !broker.fenced) {
+    for broker in image.nodes().values().filter(|broker| !broker.fenced) {
         let Some(registered) = registered(broker) else {
             // A single broker registers no settings either.
-            if image.brokers().len() > 1 {
+            if image.nodes().len() > 1 {
                 comparison.unknown_brokers.push(broker.id.0);
             }
             continue;

@@ -18,7 +18,7 @@ use shard::coordinators::source_commits;
 use shard::{Router, Shard, ShardGone};
 use types::{AclOperation, ErrorCode, LeanSort, ResourceType};
 
-use super::{damage, group_explanation, lag, metadata_log, tiers};
+use super::{damage, group_explanation, lag, metadata_log, quorum, tiers};
 
 const PRODUCE: i16 = 0;
 /// Bounds of a report. Clients choose their ids, and how many there are.
@@ -80,10 +80,15 @@ pub async fn answer(
                 .filter_map(|broker| Some((broker.id.0, broker.impairment?.description())));
             activity::encode(&Vec::from_iter(impaired))
         }),
-        Some(Question::WrongAddress) => context.require_on_cluster(AclOperation::Describe).map(|()| {
-            let address = shard.node.control.wrong_address();
-            activity::encode(&address.map(|address| address.to_string()))
-        }),
+        Some(Question::WrongAddress) => match context.require_on_cluster(AclOperation::Describe) {
+            Err(code) => Err(code),
+            Ok(()) => {
+                let mut moved = Box::pin(quorum::moved_controllers(shard)).await;
+                moved.extend(shard.node.control.wrong_address().map(|at| (shard.node.id.0, at)));
+                let moved = Vec::from_iter(moved.iter().map(|(id, at)| (*id, at.to_string())));
+                Ok(activity::encode(&moved))
+            }
+        },
         Some(Question::Settings) => context
             .require_on_cluster(AclOperation::DescribeConfigs)
             .map(|()| activity::encode(&broker_settings::compare(&shard.image()))),

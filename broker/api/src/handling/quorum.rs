@@ -4,6 +4,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use config::{Endpoint, StoreUrl};
+use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
+use kafka_protocol::messages::{DescribeClusterRequest, DescribeQuorumRequest, TopicName};
 use kafka_protocol::protocol::{Encodable, HeaderVersion};
 use metadata::controller::is_decommissioned;
 use metadata::quorum::VoterChange;
@@ -12,8 +14,9 @@ use net::messages::Throttled;
 use node::cluster::connection_pool::ask_voter;
 use node::cluster::quorum_wire::RaftVoterRequest;
 use shard::Shard;
-use types::ErrorCode;
+use types::{BrokerId, ErrorCode};
 
+use super::reply::text;
 use crate::request::{Call, Outcome};
 
 /// The answer of the quorum's leader, through the first voter that responds. `None` if none does.
@@ -41,6 +44,40 @@ pub async fn ask<T: kafka_protocol::protocol::Request>(
         }
     }
     None
+}
+
+/// The former address of a machine often drops all packets, and `cluster health` must not wait long for it.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The dedicated controllers that do not answer at their address in the metadata log, with that address. Clients cannot ask them, so
+/// the controller's broker checks those that have registered another address.
+pub async fn moved_controllers(shard: &Shard) -> Vec<(i32, Endpoint)> {
+    let (node, image) = (&shard.node, shard.image());
+    if !image.has_dedicated_controllers() || node.control.controller_broker() != Some(node.id) {
+        return Vec::new();
+    }
+    let topic = TopicData::default()
+        .with_topic_name(TopicName(text("__cluster_metadata")))
+        .with_partitions(vec![PartitionData::default()]);
+    let request = DescribeQuorumRequest::default().with_topics(vec![topic]);
+    let Some(quorum) = ask(shard, PROBE_TIMEOUT, &request).await else {
+        return Vec::new();
+    };
+    let doubtful = quorum.nodes.iter().filter_map(|voter| {
+        let controller = image.node(BrokerId(voter.node_id.0))?;
+        let (registered, logged) = (controller.endpoint(CONTROL_LISTENER)?, voter.listeners.first()?);
+        let (host, port) = (logged.host.to_string(), logged.port);
+        let differs = registered.host != host || registered.port != port;
+        (differs && controller.is_dedicated_controller() && !controller.fenced)
+            .then_some((voter.node_id.0, Endpoint { host, port }))
+    });
+    let probes = Vec::from_iter(doubtful).into_iter().map(|(id, logged)| async move {
+        let request = DescribeClusterRequest::default();
+        let asked = Box::pin(ask_voter(&logged, &node.control_connector, PROBE_TIMEOUT, &request));
+        let answers = matches!(reactor::timeout(PROBE_TIMEOUT, asked).await, Ok(Ok(_)));
+        (!answers).then_some((id, logged))
+    });
+    reactor::join_all(probes).await.into_iter().flatten().collect()
 }
 
 /// Longer than the own replica waits for the leader, see `quorum_wire::apis`.

@@ -215,10 +215,15 @@ impl Observation {
                 .ask_privately(broker, &Question::WrongAddress)
                 .await
                 .ok()??;
-            let address: Option<String> = activity::decode(&answer)?;
-            Some((broker, address?))
+            let moved: Vec<(i32, String)> = activity::decode(&answer)?;
+            Some(moved)
         };
-        let voters = brokers.iter().copied().filter(|id| self.voters.contains(id));
+        // The controller's broker answers for dedicated controllers.
+        let for_controllers = self.controller_broker().filter(|_| !self.voters.is_empty());
+        let voters = brokers
+            .iter()
+            .copied()
+            .filter(|id| self.voters.contains(id) || for_controllers == Some(*id));
         // The asked broker asks all others, and would wait for one that hangs.
         let is_asked = self.metadata_log != MetadataLog::Unknown && self.unreachable_brokers.is_empty();
         let links = async {
@@ -252,7 +257,7 @@ impl Observation {
             join(impaired, join_all(voters.map(moved))),
         )
         .await;
-        self.moved_voters = moved.into_iter().flatten().collect();
+        self.moved_voters = moved.into_iter().flatten().flatten().collect();
         self.impaired_brokers = impaired.unwrap_or_default();
         self.clock_skews_ms = clocks.into_iter().flatten().collect();
         self.links = links.unwrap_or_default();
