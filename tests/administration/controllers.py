@@ -1,12 +1,13 @@
 """Tests dedicated controllers: a start from Kafka's files and from the variables of its image, failures, and the move from combined nodes."""
 
+import json
 import re
 import struct
 import tempfile
 from contextlib import contextmanager
 from pathlib import Path
 
-from broker import RINGLOG, StartFailed
+from broker import RINGLOG, StartFailed, free_port
 from cluster import KAFKA_CLUSTER_ID, STEADY, Cluster, Node
 from kafka_tools import kafka_tool
 from quorum import TOPIC, Working
@@ -31,7 +32,10 @@ class KafkaNode(Node):
     def __init__(self, cluster, number, roles):
         super().__init__(cluster, number, STEADY)
         self.roles, self.quorum, self.has_variables = roles, {}, False
-        self.control = f"127.0.0.1:{self.controller_port}"
+
+    @property
+    def control(self):
+        return f"127.0.0.1:{self.controller_port}"
 
     @property
     def properties(self):
@@ -181,18 +185,43 @@ def failures(t, cluster, controllers, working):
 
 
 def from_variables(t):
-    with t.case("controllers and brokers start from the variables of Kafka's compose files, and again after all were killed"), \
-            layout(t, "variables") as (cluster, controllers, _):
-        nodes = [*controllers, *cluster.nodes]
-        for node in nodes:
-            node.has_variables = True
-        start(nodes, voters(controllers))
-        cluster.create_topic("orders")
-        for node in nodes:
-            node.kill()
-        start(nodes, voters(controllers))
-        cluster.await_in_sync("orders")
-        assert said(cluster, "cluster", "info")["cluster_id"] == KAFKA_CLUSTER_ID
+    with layout(t, "variables") as (cluster, controllers, _):
+        with t.case("controllers and brokers start from the variables of Kafka's compose files, and again after all were killed"):
+            nodes = [*controllers, *cluster.nodes]
+            for node in nodes:
+                node.has_variables = True
+            start(nodes, voters(controllers))
+            cluster.create_topic("orders")
+            for node in nodes:
+                node.kill()
+            start(nodes, voters(controllers))
+            cluster.await_in_sync("orders")
+            assert said(cluster, "cluster", "info")["cluster_id"] == KAFKA_CLUSTER_ID
+        misconfigured(t, cluster, controllers)
+
+
+def misconfigured(t, cluster, controllers):
+    def moved():
+        health = json.loads(ringlog(cluster, "cluster", "health", "--json", check=False)[1])
+        return [subject for reason in health["reasons"] if reason["code"] == "voters_moved" for subject in reason["subjects"]]
+
+    leader = active(controllers)
+    node = next(one for one in controllers if one is not leader)
+    with t.case("health names a controller with an outdated address, and those of its differing settings that it acts on"):
+        old_servers, old_address = servers(controllers), node.control
+        node.stop()
+        node.controller_port = free_port()
+        node.settings = node.settings | {"delete.topic.enable": "false", "message.max.bytes": "5000"}
+        node.start()
+        wait_until(lambda: moved() == [f"{node.id} ({old_address})"], "the old address in the verdict")
+        out = ringlog(cluster, "cluster", "health", check=False)[1]
+        assert f"delete.topic.enable is false on broker {node.id};" in out and "message.max.bytes" not in out, out
+
+    with t.case("with bootstrap servers, a controller writes the address of its listener into the log"):
+        node.stop()
+        start([node], old_servers)
+        wait_until(lambda: f"{node.id}@{node.control}" in ringlog(cluster, "cluster", "log")[1], "the new address in the log")
+        await_healthy(cluster)
 
 
 def formatted(t):
@@ -247,5 +276,8 @@ def rejects_replicas(node, controllers):
 def run(t):
     from_files(t)
     from_variables(t)
+
+
+def run_long(t):
     formatted(t)
     move(t)

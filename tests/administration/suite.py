@@ -1,7 +1,8 @@
 """Administers three brokers with Kafka's own tools, librdkafka, franz-go's kadm, sarama and `ringlog`.
 
 RINGLOG_TEST_STORE=quorum selects another store than etcd. Most of these tests do not depend on the store. quorum.py tests the voters of
-a quorum, and controllers.py dedicated controllers, in clusters of their own. RINGLOG_TEST_PART chooses among tools, quorum and controllers.
+a quorum, and controllers.py dedicated controllers, in clusters of their own. RINGLOG_TEST_PART chooses among tools, quorum, controllers
+and long_controllers. The last one, with the move from combined nodes, runs only with --thorough.
 """
 
 import os
@@ -43,8 +44,9 @@ def with_tools(t):
 
 
 def run(t):
-    runs = {"tools": with_tools}
+    runs, long_runs = {"tools": with_tools}, {}
     if TARGET == "ringlog":  # Kafka's test clusters have their voters in the properties, which cannot change
         runs |= {"quorum": quorum.run, "controllers": controllers.run}
-    for part in parts.chosen(t, list(runs), []):
-        runs[part](t)
+        long_runs = {"long_controllers": controllers.run_long}
+    for part in parts.chosen(t, list(runs), list(long_runs)):
+        (runs | long_runs)[part](t)

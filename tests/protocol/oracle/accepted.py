@@ -253,7 +253,6 @@ ENTRIES = [
          ("ApiVersions", "api_keys", MISSING, having("api_key", "82")),
          ("UpdateRaftVoter", CODE, "closed", is_error)),
     *row("StreamsGroupTopologyDescriptionUpdate (API 93, Kafka 4.4, KIP-1331)", ("ApiVersions", "api_keys", having("api_key", "93"), MISSING)),
-    *row("UnregisterController (API 94, Kafka 4.4)", ("ApiVersions", "api_keys", having("api_key", "94"), MISSING)),
     *row("some feature flags",
          ("ApiVersions", "(supported|finalized)_features", having("name", "(kraft|eligible.leader.replicas).version"), MISSING)),
     *row("the feature levels of a new cluster",

@@ -59,7 +59,8 @@ def cluster(s):
     s.steps(40, versions, describe, reassign, update_features, describe_quorum, change_voters, move, elect,
             lambda: s.ask("DescribeLogDirs", topics=partitions("topic", "partitions")),
             lambda: s.ask("ListPartitionReassignments", topics=s.any(None, partitions("name", "partition_indexes"))),
-            lambda: s.ask("UnregisterBroker", broker_id=s.any(9, -1)))
+            lambda: s.ask("UnregisterBroker", broker_id=s.any(9, -1)),
+            lambda: s.ask("UnregisterController", controller_id=s.any(9, -1)))
 
 
 def telemetry(s):
