@@ -64,5 +64,6 @@ def run(t, cluster):
                          'config retention.ms of topic shown is set to "1234567"', "plugin.password of all brokers is set to (hidden)"]:
             assert expected in text, (expected, text[-3000:])
         lines = [json.loads(line) for line in log_lines(cluster[first], "--json")]
+        assert not [line for line in lines if line["kind"] == "ProducerIdsRecord" and "producer id" not in line["text"]]
         offsets = [line["offset"] for line in lines]
         assert offsets == list(range(offsets[0], offsets[-1] + 1)) and "swordfish" not in text + str(lines)

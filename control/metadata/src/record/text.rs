@@ -8,6 +8,7 @@ use super::{
     RegisterBrokerRecord,
 };
 use crate::broker_settings::{FEATURE_PREFIX, SECRET_PREFIX};
+use crate::controller::StoreMove;
 use crate::image::{Impairment, ResourceKind};
 
 impl Record {
@@ -46,7 +47,7 @@ impl Record {
         }
     }
 
-    /// A sentence for a record about a broker, a topic or a config, and [`Record::text`] for others.
+    /// A sentence for a record about a broker, a topic, a config or producer ids, and [`Record::text`] for others.
     pub fn sentence(&self, topic_name: &dyn Fn(Uuid) -> Option<String>) -> String {
         let topic = |id| topic_name(id).unwrap_or_else(|| UuidText(id).to_string());
         let partition = |id, index: PartitionId| format!("partition {}-{}", topic(id), index.0);
@@ -74,9 +75,17 @@ impl Record {
                 ),
                 None => self.text(),
             },
-            Record::Config(set) => config_change(set),
+            Record::Config(set) => store_move(set).unwrap_or_else(|| config_change(set)),
             Record::FeatureLevel(feature) => {
                 format!("feature {} has level {}", feature.name, feature.feature_level)
+            }
+            Record::ProducerIds(ids) => match (ids.broker_id.0, ids.next_producer_id.0) {
+                (..0, next) => format!("the next producer id is {next}"),
+                (broker, next) => format!("broker {broker} gets producer ids below {next}"),
+            },
+            // It may be a newer version of a record with a secret.
+            Record::Opaque(record) => {
+                format!("unknown record {} of version {}", record.api_key, record.version)
             }
             _ => self.text(),
         }
@@ -148,6 +157,12 @@ fn partition_change(change: &PartitionChangeRecord) -> Option<String> {
             .map(|_| "other log directories".to_owned()),
     );
     (!facts.is_empty()).then(|| facts.join(", "))
+}
+
+fn store_move(set: &ConfigRecord) -> Option<String> {
+    let text = set.value.as_ref().filter(|_| set.name == config::STORE_MOVED)?;
+    let StoreMove { from, to, .. } = serde_json::from_str(text).ok()?;
+    Some(format!("the metadata moves from {from} to {to}"))
 }
 
 fn config_change(set: &ConfigRecord) -> String {
