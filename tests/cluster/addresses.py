@@ -19,7 +19,7 @@ def await_logged_voters(cluster):
         return [line for line in lines if "the voters are" in line][-1].endswith(expected)
 
     wait_until(is_logged, expected)
-    wait_until(lambda: reasons(cluster[1]) == {}, "a healthy cluster")
+    ringlog(cluster[1], "cluster", "health", "--wait", "2m")
 
 
 def run(t):
