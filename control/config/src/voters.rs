@@ -119,10 +119,13 @@ impl BrokerConfig {
     /// Takes the voters that the bootstrap servers have led to. A node that `was_member` may have moved since, so its own address
     /// comes from its listeners, as in Kafka.
     pub fn set_voters(&mut self, mut voters: Vec<(i32, Endpoint)>, was_member: bool) {
-        let named = ["advertised.listeners", "listeners"].map(|list| controller_endpoint(&reader(&self.settings), list));
+        let named = ["advertised.listeners", "listeners"]
+            .map(|list| controller_endpoint(&reader(&self.settings), list));
         let mut named = named.into_iter().flatten();
         if let Some(address) = named.find(|at| !at.host.is_empty() && !at.is_wildcard() && at.port != 0)
-            && let Some((_, own)) = voters.iter_mut().find(|(id, _)| *id == self.node_id && was_member)
+            && let Some((_, own)) = voters
+                .iter_mut()
+                .find(|(id, _)| *id == self.node_id && was_member)
         {
             *own = address;
         }
@@ -311,7 +314,7 @@ mod tests {
     fn an_existing_directory_keeps_its_store() {
         let (config, said) = start(THREE, OtherStore).unwrap();
         assert_eq!(config.store, StoreUrl::Embedded);
-        assert!(said.contains("start all brokers on empty directories"), "{said}");
+        assert!(said.contains("start the others on empty directories"), "{said}");
         let (config, said) = start(&format!("{THREE}\nringlog.store=etcd://e:1"), New).unwrap();
         assert_eq!((config.store.scheme(), config.control_listener), ("etcd", None));
         assert!(said.contains("precedence"), "{said}");
