@@ -25,7 +25,9 @@ pub struct ProcessUsage {
 /// take milliseconds. Fails on the simulated machine, because the real figures would make two runs of one seed differ.
 pub fn process_usage() -> io::Result<ProcessUsage> {
     if crate::core::is_simulated() {
-        return Err(crate::driver::sim_only("a simulated process has no resource usage"));
+        return Err(crate::driver::sim_only(
+            "a simulated process has no resource usage",
+        ));
     }
     let (virtual_bytes, resident_bytes) = memory()?;
     Ok(ProcessUsage {

@@ -90,7 +90,10 @@ pub async fn timeout_at<F: Future>(deadline: Instant, future: F) -> Result<F::Ou
     race(pin!(future), sleep_until(deadline)).await
 }
 
-fn race<F: Future>(mut future: Pin<&mut F>, mut sleep: Sleep) -> impl Future<Output = Result<F::Output, Elapsed>> {
+fn race<F: Future>(
+    mut future: Pin<&mut F>,
+    mut sleep: Sleep,
+) -> impl Future<Output = Result<F::Output, Elapsed>> {
     std::future::poll_fn(move |cx| {
         if let Poll::Ready(value) = future.as_mut().poll(cx) {
             return Poll::Ready(Ok(value));

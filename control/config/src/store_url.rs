@@ -129,7 +129,8 @@ fn endpoints(words: &[&str]) -> Result<Vec<Endpoint>, StoreUrlError> {
 fn chroot(path: &str) -> Result<String, StoreUrlError> {
     let chroot = path.strip_suffix('/').unwrap_or(path);
     // A comma shows that each server was given a chroot.
-    let is_invalid = |name: &str| matches!(name, "" | "." | "..") || name.contains(|c: char| c == ',' || c.is_control());
+    let is_invalid =
+        |name: &str| matches!(name, "" | "." | "..") || name.contains(|c: char| c == ',' || c.is_control());
     match chroot.split('/').skip(1).any(is_invalid) {
         true => Err(StoreUrlError::Chroot(path.to_owned())),
         false => Ok(chroot.to_owned()),
@@ -167,7 +168,10 @@ mod tests {
         for (path, chroot) in [("", ""), ("/", ""), ("/kafka/prod/", "/kafka/prod")] {
             assert_eq!(
                 StoreUrl::parse(&format!("zookeeper://a:2181,b:2181{path}")),
-                Ok(StoreUrl::ZooKeeper(vec![at("a:2181"), at("b:2181")], chroot.to_owned()))
+                Ok(StoreUrl::ZooKeeper(
+                    vec![at("a:2181"), at("b:2181")],
+                    chroot.to_owned()
+                ))
             );
         }
         assert_eq!(

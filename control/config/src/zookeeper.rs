@@ -73,7 +73,12 @@ fn tls(broker: &Reader<'_>) -> Result<ZooKeeperTls, ConfigError> {
         }
     }
     let text = |name| broker.text(name).filter(|text| !text.is_empty());
-    let password = |name| broker.password(name).filter(|text| !text.is_empty()).map(Secret::new);
+    let password = |name| {
+        broker
+            .password(name)
+            .filter(|text| !text.is_empty())
+            .map(Secret::new)
+    };
     let key_password = password("zookeeper.ssl.keystore.password");
     let keystore = file(broker, KEYSTORE, "zookeeper.ssl.keystore.type")?.map(|file| match file {
         StoreFile::Pem(path) => KeyStore::PemFile(path),
@@ -83,13 +88,19 @@ fn tls(broker: &Reader<'_>) -> Result<ZooKeeperTls, ConfigError> {
         },
     });
     let password = password("zookeeper.ssl.truststore.password");
-    let truststore = file(broker, "zookeeper.ssl.truststore.location", "zookeeper.ssl.truststore.type")?;
+    let truststore = file(
+        broker,
+        "zookeeper.ssl.truststore.location",
+        "zookeeper.ssl.truststore.type",
+    )?;
     let truststore = truststore.map(|file| match file {
         StoreFile::Pem(path) => TrustStore::PemFile(path),
         StoreFile::Java(path) => TrustStore::Java { path, password },
     });
     let protocol = text("zookeeper.ssl.protocol").filter(|protocol| protocol != "TLS");
-    let enabled = broker.list("zookeeper.ssl.enabled.protocols").filter(|list| !list.is_empty());
+    let enabled = broker
+        .list("zookeeper.ssl.enabled.protocols")
+        .filter(|list| !list.is_empty());
     Ok(ZooKeeperTls {
         stores: TlsSettings {
             keystore,
@@ -109,7 +120,11 @@ enum StoreFile {
 }
 
 /// As in ZooKeeper, the file's name decides if the type is not set.
-fn file(broker: &Reader<'_>, location: &'static str, kind: &'static str) -> Result<Option<StoreFile>, ConfigError> {
+fn file(
+    broker: &Reader<'_>,
+    location: &'static str,
+    kind: &'static str,
+) -> Result<Option<StoreFile>, ConfigError> {
     let (path, value) = (broker.text(location), broker.text(kind).unwrap_or_default());
     let Some(path) = path.filter(|path| !path.is_empty()) else {
         return Ok(None);
@@ -147,15 +162,29 @@ mod tests {
     #[test]
     fn kafkas_settings_are_followed_or_rejected() {
         let tls = |more: &str| read(&format!("{TLS}=true\n{more}")).map(|security| security.tls.unwrap());
-        let found = tls(&format!("{KEYSTORE}=a.PEM\nzookeeper.ssl.protocol=TLSv1.3\nzookeeper.set.acl=true")).unwrap();
+        let found = tls(&format!(
+            "{KEYSTORE}=a.PEM\nzookeeper.ssl.protocol=TLSv1.3\nzookeeper.set.acl=true"
+        ))
+        .unwrap();
         assert_eq!(found.stores.keystore, Some(KeyStore::PemFile("a.PEM".into())));
         assert!(found.checks_host_names && found.stores.protocols == ["TLSv1.3"]);
-        assert!(!tls("zookeeper.ssl.endpoint.identification.algorithm=").unwrap().checks_host_names);
-        for wrong in ["zookeeper.ssl.crl.enable=true", "zookeeper.ssl.keystore.type=BCFKS"] {
+        assert!(
+            !tls("zookeeper.ssl.endpoint.identification.algorithm=")
+                .unwrap()
+                .checks_host_names
+        );
+        for wrong in [
+            "zookeeper.ssl.crl.enable=true",
+            "zookeeper.ssl.keystore.type=BCFKS",
+        ] {
             let said = tls(&format!("{KEYSTORE}=a\n{wrong}")).unwrap_err();
             assert!(said.contains(wrong.split('=').next().unwrap()), "{said}");
         }
-        let jaas = |options: &str| read(&format!("zookeeper.set.acl=true\n{JAAS_TEXT}=Client {{ a.Module required {options}; }};"));
+        let jaas = |options: &str| {
+            read(&format!(
+                "zookeeper.set.acl=true\n{JAAS_TEXT}=Client {{ a.Module required {options}; }};"
+            ))
+        };
         let user = jaas(r#"username="kafka" password="secret""#).unwrap().sasl_user;
         assert_eq!(user, Some(("kafka".to_owned(), Secret::new("secret".to_owned()))));
         assert!(jaas("useKeyTab=true").unwrap_err().contains("no identity"));

@@ -253,7 +253,9 @@ impl<S: Service> Connection<S> {
         self.peer.borrow_mut().handle_end(now(), buffer);
         // these wait for data or other clients, in vain; the requests after them are still handled
         for waiting in self.waiting.take() {
-            self.peer.borrow_mut().handle_answer(now(), waiting.number, Reply::None);
+            self.peer
+                .borrow_mut()
+                .handle_answer(now(), waiting.number, Reply::None);
             waiting.abandon();
         }
     }
@@ -601,7 +603,10 @@ impl<S: Service> Answer<S> {
         }
         // In the first poll, the pump that has started this handler goes on. A second one would nest for each request.
         if !connection.is_starting.get() {
-            connection.waiting.borrow_mut().retain(|waiting| waiting.number != number);
+            connection
+                .waiting
+                .borrow_mut()
+                .retain(|waiting| waiting.number != number);
             connection.pump_at(now);
         }
     }

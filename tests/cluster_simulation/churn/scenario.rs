@@ -64,7 +64,11 @@ impl Scenario for Churn {
             0 => (StoreKind::Embedded, 1),
             _ => (StoreKind::Quorum, 3),
         };
-        let segments = if seed % 4 == 2 { OPEN_SEGMENTS } else { SHORT_SEGMENTS };
+        let segments = if seed % 4 == 2 {
+            OPEN_SEGMENTS
+        } else {
+            SHORT_SEGMENTS
+        };
         Plan {
             store,
             shards: 2,
@@ -94,7 +98,8 @@ impl Scenario for Churn {
         }
         cluster.world.kill(waves.process);
         let grows_after = |waves: usize| {
-            let growth_max = waves * APPLICATIONS_PER_WAVE * cluster.brokers.len() * BYTES_PER_APPLICATION_AND_BROKER_MAX;
+            let growth_max =
+                waves * APPLICATIONS_PER_WAVE * cluster.brokers.len() * BYTES_PER_APPLICATION_AND_BROKER_MAX;
             bytes[2 * waves - 1] - bytes[waves - 1] > growth_max as i64
         };
         match grows_after(least) && grows_after(2 * least) {

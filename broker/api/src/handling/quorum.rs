@@ -71,12 +71,19 @@ pub async fn moved_controllers(shard: &Shard) -> Vec<(i32, Endpoint)> {
         (differs && controller.is_dedicated_controller() && !controller.fenced)
             .then_some((voter.node_id.0, Endpoint { host, port }))
     });
-    let probes = Vec::from_iter(doubtful).into_iter().map(|(id, logged)| async move {
-        let request = DescribeClusterRequest::default();
-        let asked = Box::pin(ask_voter(&logged, &node.control_connector, PROBE_TIMEOUT, &request));
-        let answers = matches!(reactor::timeout(PROBE_TIMEOUT, asked).await, Ok(Ok(_)));
-        (!answers).then_some((id, logged))
-    });
+    let probes = Vec::from_iter(doubtful)
+        .into_iter()
+        .map(|(id, logged)| async move {
+            let request = DescribeClusterRequest::default();
+            let asked = Box::pin(ask_voter(
+                &logged,
+                &node.control_connector,
+                PROBE_TIMEOUT,
+                &request,
+            ));
+            let answers = matches!(reactor::timeout(PROBE_TIMEOUT, asked).await, Ok(Ok(_)));
+            (!answers).then_some((id, logged))
+        });
     reactor::join_all(probes).await.into_iter().flatten().collect()
 }
 

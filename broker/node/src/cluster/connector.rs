@@ -149,8 +149,13 @@ impl Connector {
 
     /// A broker that has missed a move of the metadata may meet others that know only its second secret.
     async fn open_and_prove(&self, endpoint: &Endpoint) -> io::Result<Transport> {
-        match (self.prove(endpoint, self.secret.bytes()).await, self.secret.other()) {
-            (Err(error), other @ Some(_)) if error.kind() == io::ErrorKind::PermissionDenied => self.prove(endpoint, other).await,
+        match (
+            self.prove(endpoint, self.secret.bytes()).await,
+            self.secret.other(),
+        ) {
+            (Err(error), other @ Some(_)) if error.kind() == io::ErrorKind::PermissionDenied => {
+                self.prove(endpoint, other).await
+            }
             (proven, _) => proven,
         }
     }
@@ -161,7 +166,11 @@ impl Connector {
         let Some(current) = key else {
             return Ok(transport);
         };
-        let keys = Keys { current, other: None, earlier: secret.unstretched() };
+        let keys = Keys {
+            current,
+            other: None,
+            earlier: secret.unstretched(),
+        };
         match member_proof::prove(&transport, keys).await {
             Ok(()) => Ok(transport),
             // A broker of an earlier version has closed the connection.

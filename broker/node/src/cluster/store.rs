@@ -11,15 +11,15 @@ use metadata::store::kraft::QuorumConfig;
 use metadata::store::kv::etcd::EtcdConfig;
 #[cfg(feature = "zookeeper")]
 use metadata::store::kv::zookeeper::ZooKeeperConfig;
+use metadata::store::{ClusterSecret, StoreConfig, switch};
 #[cfg(any(feature = "etcd", feature = "zookeeper"))]
 use metadata::store::{kv::StoreCertificates, shared::SharedConfig};
-use metadata::store::{ClusterSecret, StoreConfig, switch};
 use net::member_proof::{earlier_secret_of, secret_of};
 use types::BrokerId;
 
 use crate::cluster::connector::Connector;
-use crate::log_dirs::directory_use;
 use crate::cluster::quorum_wire::{Meeting, WireNetwork};
+use crate::log_dirs::directory_use;
 use crate::tls::Certificates;
 #[cfg(any(feature = "etcd", feature = "zookeeper"))]
 use crate::tls::{StoreTls, StoreTlsError, StoreTlsFiles};
@@ -107,7 +107,10 @@ pub fn configured(
         }
         #[cfg(feature = "zookeeper")]
         StoreUrl::ZooKeeper(endpoints, chroot) => {
-            let (security, user) = (&config.store_access.zookeeper, &config.store_access.zookeeper_user);
+            let (security, user) = (
+                &config.store_access.zookeeper,
+                &config.store_access.zookeeper_user,
+            );
             let sasl_user = security.sasl_user.as_ref();
             let zookeeper = ZooKeeperConfig {
                 endpoints: endpoints.clone(),

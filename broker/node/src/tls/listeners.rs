@@ -231,9 +231,16 @@ fn server(settings: &ListenerTls, files: &Files) -> Result<(TlsServer, Vec<Descr
     Ok((TlsServer::new(identity, &auth, &offer, rules)?, described))
 }
 
-pub(super) fn describe_all(identity: Option<&Identity>, trusted: Option<&[CertificateDer<'static>]>) -> Vec<Described> {
-    let own = describe("keystore", identity.map(|identity| &identity.chain[..]).unwrap_or_default());
-    own.chain(describe("truststore", trusted.unwrap_or_default())).collect()
+pub(super) fn describe_all(
+    identity: Option<&Identity>,
+    trusted: Option<&[CertificateDer<'static>]>,
+) -> Vec<Described> {
+    let own = describe(
+        "keystore",
+        identity.map(|identity| &identity.chain[..]).unwrap_or_default(),
+    );
+    own.chain(describe("truststore", trusted.unwrap_or_default()))
+        .collect()
 }
 
 fn describe(

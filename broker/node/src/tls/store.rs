@@ -7,7 +7,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use config::{TlsSettings, ZooKeeperTls, decode_text_lossy};
 use metadata::store::kv::{ClientConfig, StoreCertificates};
 use net::tls::{
-    self, ClientTlsError, Files, HostNameCheck, LoadError, Loaded, Offer, StoreError, TlsClient, TlsConfigError,
+    self, ClientTlsError, Files, HostNameCheck, LoadError, Loaded, Offer, StoreError, TlsClient,
+    TlsConfigError,
 };
 
 use super::listeners::{Certificates, Described, describe_all};
@@ -120,9 +121,14 @@ impl StoreCertificates for StoreTls {
         let content = read.as_ref().ok();
         if content == Some(&state.used.0) {
             state.changed = None;
-        } else if state.changed.as_ref().is_none_or(|known| known.content.as_ref() != content) {
+        } else if state
+            .changed
+            .as_ref()
+            .is_none_or(|known| known.content.as_ref() != content)
+        {
             let loaded = read.as_ref().map_err(ToString::to_string);
-            let loaded = loaded.and_then(|content| self.files.load(content).map_err(|error| error.to_string()));
+            let loaded =
+                loaded.and_then(|content| self.files.load(content).map_err(|error| error.to_string()));
             let changed = state.changed.insert(Changed {
                 content: read.ok(),
                 loaded: None,
@@ -145,7 +151,10 @@ impl StoreCertificates for StoreTls {
             let store = self.files.store();
             state.used = (content, config);
             self.certificates.use_now(store, described);
-            tracing::info!(store, "the store's certificates have changed: the new ones are in use");
+            tracing::info!(
+                store,
+                "the store's certificates have changed: the new ones are in use"
+            );
         }
     }
 
@@ -173,11 +182,15 @@ impl StoreTlsFiles {
             StoreTlsFiles::Etcd { ca, identity } => Content::Etcd {
                 ca: text(Self::ETCD_CA, ca)?,
                 identity: match identity {
-                    Some((chain, key)) => Some((text(Self::ETCD_CERTIFICATE, chain)?, text(Self::ETCD_KEY, key)?)),
+                    Some((chain, key)) => {
+                        Some((text(Self::ETCD_CERTIFICATE, chain)?, text(Self::ETCD_KEY, key)?))
+                    }
                     None => None,
                 },
             },
-            StoreTlsFiles::ZooKeeper(tls) => Content::ZooKeeper(Files::read(&tls.stores)?, tls.stores.clone().into()),
+            StoreTlsFiles::ZooKeeper(tls) => {
+                Content::ZooKeeper(Files::read(&tls.stores)?, tls.stores.clone().into())
+            }
         })
     }
 

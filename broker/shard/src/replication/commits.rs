@@ -117,9 +117,7 @@ async fn await_directory(
         if result.is_none() {
             result = if may_be_late {
                 let deadline = began + times.borrow().late_after(dir);
-                reactor::timeout_at(deadline, end)
-                    .await
-                    .ok()
+                reactor::timeout_at(deadline, end).await.ok()
             } else {
                 room::await_unless_full(shard, &partition, end).await
             };

@@ -162,7 +162,8 @@ impl Coordinator for GroupCoordinator {
         if self.phase == Phase::Active {
             self.run_timers();
             expiry::sweep_if_due(self);
-            self.stale_offsets.run_if_due(&self.offsets, &mut self.out, &self.cluster.image);
+            self.stale_offsets
+                .run_if_due(&self.offsets, &mut self.out, &self.cluster.image);
             self.append_decided();
         }
     }
@@ -176,7 +177,8 @@ impl Coordinator for GroupCoordinator {
                     .delete(&self.offsets, &mut self.out, &topic.name);
             }
             if delta.topics.values().any(|topic| topic.created) {
-                self.stale_offsets.check_unknown(&self.offsets, &mut self.out, image);
+                self.stale_offsets
+                    .check_unknown(&self.offsets, &mut self.out, image);
             }
         }
     }

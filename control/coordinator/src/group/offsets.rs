@@ -134,13 +134,24 @@ impl Offsets {
     pub(super) fn all(&self) -> impl Iterator<Item = (&str, &Committed)> {
         let committed = self.committed.iter().map(|(_, topic, _, offset)| (topic, offset));
         let open = self.transactional.iter();
-        committed.chain(open.flat_map(|(_, topic, _, open)| open.iter().map(move |(_, offset)| (topic, offset))))
+        committed
+            .chain(open.flat_map(|(_, topic, _, open)| open.iter().map(move |(_, offset)| (topic, offset))))
     }
 
     /// The committed offset of a partition, and those of open transactions.
-    pub(super) fn of_partition(&self, group: &str, topic: &str, partition: i32) -> impl Iterator<Item = &Committed> {
-        let open = self.transactional.get(group, topic, partition).into_iter().flatten();
-        open.map(|(_, offset)| offset).chain(self.committed.get(group, topic, partition))
+    pub(super) fn of_partition(
+        &self,
+        group: &str,
+        topic: &str,
+        partition: i32,
+    ) -> impl Iterator<Item = &Committed> {
+        let open = self
+            .transactional
+            .get(group, topic, partition)
+            .into_iter()
+            .flatten();
+        open.map(|(_, offset)| offset)
+            .chain(self.committed.get(group, topic, partition))
     }
 
     pub(super) fn has_open_transaction(&self, group: &str) -> bool {

@@ -14,11 +14,13 @@ use super::state::{Progress, Request, Response, ShareKey};
 use crate::phase::Phase;
 use crate::planted::{self, Bug};
 use crate::timers::Timers;
-use crate::{UNKNOWN_TOPIC_TIMEOUT_MS, Action, Coordinator, Event, MonotonicMs, Now, RecordError, Ticket, Token, TransactionResult};
+use crate::{
+    Action, Coordinator, Event, MonotonicMs, Now, RecordError, Ticket, Token, TransactionResult,
+    UNKNOWN_TOPIC_TIMEOUT_MS,
+};
 
 /// Pause before the progress on a deleted topic is deleted again, in case an append has failed. A guess.
 const REPEAT_PAUSE_MS: i64 = 5_000;
-
 
 #[derive(Default)]
 struct Entry {

@@ -66,7 +66,9 @@ pub enum ServiceFault {
          address of the cluster's store in ringlog.store.next"
     )]
     Moved { from: &'static str, to: String },
-    #[error("the cluster's metadata has moved to {0}, while this broker waited for the previous store. Start it again, and it follows")]
+    #[error(
+        "the cluster's metadata has moved to {0}, while this broker waited for the previous store. Start it again, and it follows"
+    )]
     LeftBehind(&'static str),
     /// The broker's directory is new.
     #[error("the cluster's metadata has moved to {0}. Start a new broker with that store in ringlog.store")]

@@ -129,8 +129,12 @@ impl Relocation {
         seen: &mut Replayed,
         has_ended_it: bool,
     ) -> Result<Delta, ServiceFault> {
-        let last = last_move(&seen.image).ok_or_else(|| cannot_follow("the log has ended without a successor"))?;
-        let (to, is_meant) = (last.to, self.next().is_some_and(|(address, _)| *address == last.address));
+        let last =
+            last_move(&seen.image).ok_or_else(|| cannot_follow("the log has ended without a successor"))?;
+        let (to, is_meant) = (
+            last.to,
+            self.next().is_some_and(|(address, _)| *address == last.address),
+        );
         let may_import = is_meant && last.importers.contains(&state.me.id);
         let successor = self.successor(&to)?;
         tracing::info!(

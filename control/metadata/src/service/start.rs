@@ -193,7 +193,11 @@ pub(super) async fn prepare(
     let Opened { log, cluster_id } = match relocation.unless_moved(Offset::ZERO, opening).await {
         Ok(Ok(opened)) => opened,
         // An operator may have deleted the previous store's keys.
-        Ok(Err(error @ OpenError::WentBack { found: Offset::ZERO, .. })) => match relocation.find(Offset::ZERO).await {
+        Ok(Err(
+            error @ OpenError::WentBack {
+                found: Offset::ZERO, ..
+            },
+        )) => match relocation.find(Offset::ZERO).await {
             Some(kind) => relocation.join(&kind, None).await?,
             None => return Err(error.into()),
         },

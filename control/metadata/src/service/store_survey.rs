@@ -77,7 +77,10 @@ pub(super) async fn answer(state: &SharedState, with_check: bool) -> MemberStore
 
 /// `None` without an answer, and from an earlier release.
 pub(super) async fn ask(peers: &dyn Peers, at: &Endpoint, with_check: bool) -> Option<MemberStore> {
-    let peer = reactor::timeout(ANSWER_TIMEOUT, peers.connect(at)).await.ok()?.ok()?;
+    let peer = reactor::timeout(ANSWER_TIMEOUT, peers.connect(at))
+        .await
+        .ok()?
+        .ok()?;
     let asked = peer.ask(Question::Store { with_check }.encode());
     let timeout = ANSWER_TIMEOUT + CHECK_TIMEOUT * u32::from(with_check);
     match Reply::decode(&reactor::timeout(timeout, asked).await.ok()?.ok()?) {
@@ -119,7 +122,9 @@ pub(super) async fn run(
     let voters = first_voters(&next.config, &answers, &mut status.obstacles);
     if action == StoreAction::Move && status.obstacles.is_empty() {
         let prepared = || {
-            let answered = answers.iter().filter_map(|(broker, answer)| Some((broker.id, answer.as_ref()?)));
+            let answered = answers
+                .iter()
+                .filter_map(|(broker, answer)| Some((broker.id, answer.as_ref()?)));
             answered.filter(|(_, answer)| answer.next.as_ref() == Some(&address))
         };
         let next = StoreMove {
@@ -164,7 +169,9 @@ fn status(state: &SharedState, answers: &Answers<'_>) -> StoreStatus {
 /// A fenced broker is none: it follows later, or stops with the remedy.
 fn obstacles(image: &ClusterImage, answers: &Answers<'_>, address: &str) -> Vec<String> {
     let older: Vec<BrokerId> = brokers_without_moves(image).collect();
-    let mut answered = answers.iter().filter_map(|(broker, answer)| Some((broker.id, answer.as_ref()?)));
+    let mut answered = answers
+        .iter()
+        .filter_map(|(broker, answer)| Some((broker.id, answer.as_ref()?)));
     let first = answered.find(|(_, answer)| answer.next.is_some());
     let of_broker = |(broker, answer): &(&BrokerImage, Option<MemberStore>)| {
         let why = match answer {

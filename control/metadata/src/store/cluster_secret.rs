@@ -53,7 +53,11 @@ impl ClusterSecret {
     /// Equal on brokers with the same configured secret.
     pub(crate) fn digest(&self, cluster_id: &str) -> Option<Vec<u8>> {
         let key = hmac::Key::new(hmac::HMAC_SHA256, self.0.configured.as_ref()?);
-        Some(hmac::sign(&key, format!("ringlog digest {cluster_id}").as_bytes()).as_ref().to_vec())
+        Some(
+            hmac::sign(&key, format!("ringlog digest {cluster_id}").as_bytes())
+                .as_ref()
+                .to_vec(),
+        )
     }
 
     fn known(&self) -> impl Iterator<Item = &[u8; SECRET_BYTES]> {

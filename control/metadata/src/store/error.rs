@@ -169,7 +169,9 @@ pub enum OpenError {
     /// The store answers, but rejects our requests.
     #[error("{0}")]
     Store(StoreError),
-    #[error("the store has a log of this cluster that has not ended: if no broker uses it, delete the keys of that prefix")]
+    #[error(
+        "the store has a log of this cluster that has not ended: if no broker uses it, delete the keys of that prefix"
+    )]
     InUse,
     #[error(
         "no broker has written the metadata there, and this one must not: it was away during the move, or has another \

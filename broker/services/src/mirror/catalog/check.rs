@@ -136,11 +136,7 @@ pub(super) fn until<T>(
 ) -> impl Future<Output = Option<T>> {
     // Boxed, because the check contains many futures.
     let future = Box::pin(future);
-    async move {
-        reactor::timeout_at(deadline, future)
-            .await
-            .ok()
-    }
+    async move { reactor::timeout_at(deadline, future).await.ok() }
 }
 
 /// The part of the report that is not about topics.

@@ -48,7 +48,12 @@ impl StaleOffsets {
     }
 
     /// Deletes the offsets of an unknown topic when another topic has its name, or when the time is up.
-    pub(in crate::group) fn check_unknown(&mut self, offsets: &Offsets, out: &mut Outbox, image: &ClusterImage) {
+    pub(in crate::group) fn check_unknown(
+        &mut self,
+        offsets: &Offsets,
+        out: &mut Outbox,
+        image: &ClusterImage,
+    ) {
         let is_due = self.unknown_until <= out.now.monotonic;
         for (topic, id) in std::mem::take(&mut self.unknown) {
             match image.topic_id(&topic) {
@@ -69,7 +74,8 @@ impl StaleOffsets {
                 && !out.appends.has_offset_in_flight(group, topic, partition)
                 && !self.contains(group, topic, partition)
             {
-                self.keys.insert(group, topic, partition, out.appends.last_ticket());
+                self.keys
+                    .insert(group, topic, partition, out.appends.last_ticket());
                 stale.push((group, &**topic, partition));
             }
         }

@@ -136,8 +136,7 @@ impl Connection<'_> {
     async fn await_turn(&self) {
         let (fetcher, deadline) = (self.fetcher, reactor::now() + BUSY_WAIT);
         while fetcher.busy_count.get() > 0 && !fetcher.has_backlog() && reactor::now() < deadline {
-            let _woken_or_late =
-                reactor::timeout_at(deadline, fetcher.wake.notified()).await;
+            let _woken_or_late = reactor::timeout_at(deadline, fetcher.wake.notified()).await;
         }
         if !fetcher.has_backlog() {
             reactor::sleep_until(self.sent_at + FETCH_EVERY).await;

@@ -18,7 +18,11 @@ const PING_INTERVAL: Duration = Duration::from_secs(1);
 const PING_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// `round`: see [`transport::connect`].
-pub(super) async fn open(member: &Endpoint, round: usize, tls: Option<&ClientConfig>) -> Result<Channel, Error> {
+pub(super) async fn open(
+    member: &Endpoint,
+    round: usize,
+    tls: Option<&ClientConfig>,
+) -> Result<Channel, Error> {
     let scheme = if tls.is_some() { "https" } else { "http" };
     let tls = tls.cloned().map(|mut tls| {
         tls.alpn_protocols = vec![b"h2".to_vec()];

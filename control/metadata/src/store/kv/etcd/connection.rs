@@ -62,7 +62,12 @@ impl Failure {
 
     /// Whether no member was reached at all.
     fn is_of_network(&self) -> bool {
-        let is_of_tcp = |cause: &(dyn StdError + 'static)| matches!(cause.downcast_ref::<ConnectError>(), Some(ConnectError::Unreachable(..)));
+        let is_of_tcp = |cause: &(dyn StdError + 'static)| {
+            matches!(
+                cause.downcast_ref::<ConnectError>(),
+                Some(ConnectError::Unreachable(..))
+            )
+        };
         matches!(self, Failure::Timeout(_)) || self.causes().any(is_of_tcp)
     }
 

@@ -18,8 +18,8 @@ use reactor::mailbox;
 use super::tokio_thread::TokioThread;
 use super::transport::transfer_time;
 use super::{
-    CALL_MAX, Found, KeepAlive, KeyRange, KeyValue, Lease, StoreCertificates, LeaseId, Limits, Order, Outcome, Rejection, Revision,
-    Step, StoreError, Transaction, Version, WatchEvent,
+    CALL_MAX, Found, KeepAlive, KeyRange, KeyValue, Lease, LeaseId, Limits, Order, Outcome, Rejection,
+    Revision, Step, StoreCertificates, StoreError, Transaction, Version, WatchEvent,
 };
 use config::Endpoint;
 use connection::{Connection, Failure};
@@ -193,7 +193,10 @@ impl EtcdStore {
         let call = async move {
             let grant = async |mut client: etcd_client::LeaseClient| client.grant(seconds, None).await;
             let response = connection.call(CALL_MAX, Connection::lease, grant).await?;
-            Ok(Lease { id: LeaseId(response.id()), ttl: Duration::from_secs(response.ttl().unsigned_abs()) })
+            Ok(Lease {
+                id: LeaseId(response.id()),
+                ttl: Duration::from_secs(response.ttl().unsigned_abs()),
+            })
         };
         self.thread.call(call).await?
     }

@@ -46,7 +46,9 @@ async fn follow(
     };
     // Begin with a revision that exists. Since 3.5.22, etcd ignores requests for progress before the start revision, so an idle watch
     // would count as silent.
-    let options = WatchOptions::new().with_range(range.to).with_start_revision(after.0);
+    let options = WatchOptions::new()
+        .with_range(range.to)
+        .with_start_revision(after.0);
     let mut client = Connection::watch(&client);
     // Opening waits for the server's first message, and would hang on a stopped server.
     let opened = tokio::time::timeout(CALL_MAX, client.watch(range.from, Some(options))).await;

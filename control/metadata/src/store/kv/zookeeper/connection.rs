@@ -62,7 +62,9 @@ impl Connection {
         let silence_max = silence_max(ticket);
         let stream = match timeout(silence_max, transport::connect(server, round, tls)).await {
             Ok(Ok(stream)) => stream,
-            Ok(Err(error @ ConnectError::Unreachable(..))) => return Err(Ended::Unreachable(error.to_string())),
+            Ok(Err(error @ ConnectError::Unreachable(..))) => {
+                return Err(Ended::Unreachable(error.to_string()));
+            }
             Ok(Err(error @ ConnectError::Tls(..))) => return Err(Ended::Broken(error.to_string())),
             Err(_) => return Err(silent(server)),
         };
@@ -299,7 +301,8 @@ fn silent(server: &Endpoint) -> Ended {
 }
 
 /// ZooKeeper gives no reason.
-const CLOSED: &str = "the server has closed the connection. It may lack a quorum, or expect TLS or a client certificate";
+const CLOSED: &str =
+    "the server has closed the connection. It may lack a quorum, or expect TLS or a client certificate";
 /// After this silence the client changes to another server.
 const SILENCE_MAX: Duration = Duration::from_millis(1500);
 /// Pings of an idle connection within that time.

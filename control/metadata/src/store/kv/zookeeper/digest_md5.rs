@@ -20,7 +20,9 @@ pub(super) fn respond(
 ) -> Option<DigestResponse> {
     // ZooKeeper's realm is fixed and its nonce is base64, so neither has a comma or a quote.
     let directive = |name: &str| {
-        let mut pairs = challenge.split(',').filter_map(|pair| pair.trim().split_once('='));
+        let mut pairs = challenge
+            .split(',')
+            .filter_map(|pair| pair.trim().split_once('='));
         let (_, value) = pairs.find(|(found, _)| *found == name)?;
         Some(value.trim_matches('"'))
     };
@@ -59,9 +61,20 @@ mod tests {
     #[test]
     fn the_example_of_the_rfc_is_reproduced() {
         let challenge = r#"realm="elwood.innosoft.com",nonce="OA6MG9tEQGm2hh",qop="auth",algorithm=md5-sess,charset=utf-8"#;
-        let respond = |challenge| respond(challenge, ("chris", "secret"), "imap/elwood.innosoft.com", "OA6MHXh6VqTrRk");
+        let respond = |challenge| {
+            respond(
+                challenge,
+                ("chris", "secret"),
+                "imap/elwood.innosoft.com",
+                "OA6MHXh6VqTrRk",
+            )
+        };
         let response = respond(challenge).expect("a challenge");
-        assert!(response.token.contains("response=d388dad90d4bbd760a152321f2143af7,"));
+        assert!(
+            response
+                .token
+                .contains("response=d388dad90d4bbd760a152321f2143af7,")
+        );
         assert_eq!(response.proof, "rspauth=ea40f60335c427b5527b84dbabcdfffd");
         assert!(respond("other").is_none());
     }

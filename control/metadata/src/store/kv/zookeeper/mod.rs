@@ -212,7 +212,11 @@ fn folder_of(key: &str) -> &str {
 }
 
 /// Sends both requests before it waits for their replies.
-async fn read_after(client: &Client, barrier: Request, read: Request) -> Result<Result<Bytes, Code>, StoreError> {
+async fn read_after(
+    client: &Client,
+    barrier: Request,
+    read: Request,
+) -> Result<Result<Bytes, Code>, StoreError> {
     let (barrier, read) = (client.send(barrier).await, client.send(read).await);
     if_exists(barrier.reply().await?)?;
     read.reply().await

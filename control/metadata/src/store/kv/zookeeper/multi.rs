@@ -14,7 +14,10 @@ pub(super) async fn run(client: &Client, steps: &[Step]) -> Result<Outcome, Stor
     }
     let mut has_made_folders = false;
     loop {
-        let operations: Vec<_> = steps.iter().flat_map(|step| operations(step, client.acl)).collect();
+        let operations: Vec<_> = steps
+            .iter()
+            .flat_map(|step| operations(step, client.acl))
+            .collect();
         let error = match client.call(Request::multi(&operations)).await? {
             Ok(body) => protocol::multi_error(body)?,
             Err(code) => Some(code),
@@ -38,21 +41,39 @@ pub(super) async fn run(client: &Client, steps: &[Step]) -> Result<Outcome, Stor
 fn operations(step: &Step, acl: Acl) -> Vec<Request> {
     let key = step.key();
     // A value that is out of range, from another store, matches no znode.
-    let expected = step.expected().map(|version| i32::try_from(version.0).unwrap_or(i32::MAX));
+    let expected = step
+        .expected()
+        .map(|version| i32::try_from(version.0).unwrap_or(i32::MAX));
     let create = |data: &[u8], mode| Request::create(key, data, acl, mode);
     match (step, expected) {
         (Step::Check { .. }, Some(version)) => vec![Request::check(key, version)],
         // create it and delete it again: the only way to check that it does not exist
         (Step::Check { .. } | Step::Delete { .. }, None) => {
-            vec![create(&[], CreateMode::Persistent), Request::delete(key, ANY_VERSION)]
+            vec![
+                create(&[], CreateMode::Persistent),
+                Request::delete(key, ANY_VERSION),
+            ]
         }
         (Step::Delete { .. }, Some(version)) => vec![Request::delete(key, version)],
-        (Step::Put { value, lease: None, .. }, None) => vec![create(value, CreateMode::Persistent)],
-        (Step::Put { value, lease: None, .. }, Some(version)) => vec![Request::set_data(key, value, version)],
+        (
+            Step::Put {
+                value, lease: None, ..
+            },
+            None,
+        ) => vec![create(value, CreateMode::Persistent)],
+        (
+            Step::Put {
+                value, lease: None, ..
+            },
+            Some(version),
+        ) => vec![Request::set_data(key, value, version)],
         (Step::Put { value, .. }, None) => vec![create(value, CreateMode::Ephemeral)],
         // An ephemeral znode belongs to the session that created it, even if another one writes to it. So replace it.
         (Step::Put { value, .. }, Some(version)) => {
-            vec![Request::delete(key, version), create(value, CreateMode::Ephemeral)]
+            vec![
+                Request::delete(key, version),
+                create(value, CreateMode::Ephemeral),
+            ]
         }
     }
 }

@@ -36,7 +36,10 @@ impl Request {
             Acl::Creator => ("auth", ""),
         };
         let acls = Request::new(1).buffer(path).buffer(data).int(1);
-        acls.int(ALL_PERMISSIONS).buffer(scheme).buffer(id).int(mode as i32)
+        acls.int(ALL_PERMISSIONS)
+            .buffer(scheme)
+            .buffer(id)
+            .int(mode as i32)
     }
 
     pub(super) fn delete(path: &str, version: i32) -> Request {
@@ -250,7 +253,9 @@ pub(super) fn changed_path(mut body: Bytes) -> Result<String, Malformed> {
 /// Null counts as empty.
 pub(super) fn buffer(body: &mut Bytes) -> Result<Bytes, Malformed> {
     let length = usize::try_from(body.try_get_i32()?).unwrap_or(0);
-    (length <= body.len()).then(|| body.split_to(length)).ok_or(Malformed)
+    (length <= body.len())
+        .then(|| body.split_to(length))
+        .ok_or(Malformed)
 }
 
 fn string(body: &mut Bytes) -> Result<String, Malformed> {

@@ -199,10 +199,15 @@ impl Session {
                 id: LeaseId(connection.ticket.id),
                 ttl: session_timeout(&connection.ticket),
             },
-            acl: if self.config.protects_znodes { Acl::Creator } else { Acl::Anyone },
+            acl: if self.config.protects_znodes {
+                Acl::Creator
+            } else {
+                Acl::Anyone
+            },
             calls,
         };
-        self.state.send_modify(|state| state.phase = Phase::Connected(client));
+        self.state
+            .send_modify(|state| state.phase = Phase::Connected(client));
         tokio::select! {
             ended = connection.serve(inbox, &self.changes) => ended,
             never = self.try_changed_certificates(turn) => never,
