@@ -12,8 +12,7 @@ import time
 from contextlib import ExitStack
 from pathlib import Path
 
-TESTS = Path(__file__).resolve().parent.parent
-sys.path.append(str(TESTS / "released"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "released"))
 
 import data
 import history
@@ -24,6 +23,7 @@ from cluster import Cluster
 from manual import Reader, marked_blocks
 from suite import command, wait_until
 
+TESTS = Path(__file__).resolve().parents[1]
 BLOCKS = marked_blocks((TESTS.parent / "docs/operate/move-the-store.md").read_text())
 RELEASE = TESTS / "released/a2acb65c"
 SECRET = {"ringlog.cluster.secret": "0123456789abcdef0123456789abcdef"}
