@@ -244,6 +244,19 @@ def secured_zookeeper(scene):
     assert PASSWORD not in broker.output()
 
 
+def outdated_password(scene):
+    """ZooKeeper rejects the password of a JAAS section that 0.5.0 has ignored: the broker warns, and starts"""
+    module = "org.apache.zookeeper.server.auth.DigestLoginModule required"
+    (scene.folder / "server.jaas").write_text(f'Server {{ {module} user_kafka="{PASSWORD}"; }};')
+    (scene.folder / "client.jaas").write_text(f'Client {{ {module} username="kafka" password="outdated"; }};')
+    zookeeper = scene.store(OwnZooKeeper({
+        "java.security.auth.login.config": scene.folder / "server.jaas",
+        "zookeeper.authProvider.sasl": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider"}))
+    broker = scene.broker(zookeeper.url, {"ringlog.jaas.file": scene.folder / "client.jaas"}).start()
+    create(broker, "a")
+    logs(broker, "rejects the password")
+
+
 def longer_session(scene):
     """a replacement broker waits for the session timeout that ZooKeeper has granted"""
     zookeeper = scene.store(OwnZooKeeper({}, ["minSessionTimeout=5000"]))
@@ -284,5 +297,5 @@ def slow_etcd(scene):
     survives_a_large_topic(scene, f"etcd://127.0.0.1:{scene.slow_link(scene.store(OwnEtcd()).ports[0], 625_000)}", 9000)
 
 
-CASES = [secured_zookeeper, etcd_certificates, longer_session, small_zookeeper, small_etcd, self_signed_etcd, learner_first]
+CASES = [secured_zookeeper, etcd_certificates, longer_session, outdated_password, small_zookeeper, small_etcd, self_signed_etcd, learner_first]
 LONG_CASES = [idle_watch, slow_zookeeper, slow_etcd]

@@ -53,6 +53,22 @@ pub(super) fn error(name: &str, value: &str, file: &Overrides) -> Option<ConfigE
         .or_else(|| Some(unsupported(name, value, other_store(name, value.trim(), file)?)))
 }
 
+/// The error of a setting that works now, and that an earlier release has ignored. The cluster's ZooKeeper may not support it.
+pub(super) fn of_zookeeper(name: &str, value: &str, file: &Overrides) -> Option<ConfigError> {
+    let is_ignored = match name {
+        "zookeeper.ssl.client.enable" => true,
+        "zookeeper.set.acl" => !file.contains_key("ringlog.zookeeper.user"),
+        _ => false,
+    };
+    let has_zookeeper = file
+        .get("ringlog.store")
+        .is_some_and(|url| url.trim().starts_with("zookeeper:"));
+    let why =
+        "a release before 0.3.0 has made this directory. docs/operate/cluster.md says how to switch it on";
+    (is_ignored && has_zookeeper && value.trim().eq_ignore_ascii_case("true"))
+        .then(|| unsupported(name, value, why))
+}
+
 /// Rejects Java code that would decide who gets in. Without it, other people would.
 pub(super) fn foreign_code(name: &str, value: &str) -> Option<ConfigError> {
     let row = scope::find(Owner::Broker, name)?;
@@ -130,6 +146,19 @@ mod tests {
         let mut settings = Settings::default();
         settings.add_file(file.as_bytes()).unwrap();
         settings
+    }
+
+    /// Breaks in production: after an upgrade, a broker speaks TLS to a plaintext port, and never reaches its store.
+    #[test]
+    fn an_old_directory_keeps_its_plaintext_zookeeper() {
+        let mut old = settings(&format!("zookeeper.ssl.client.enable=true\n{ZOOKEEPER}"));
+        let has_tls = |settings: &Settings| {
+            let (config, _) = BrokerConfig::from_settings(settings.clone()).unwrap();
+            config.store_access.zookeeper.tls.is_some()
+        };
+        assert!(has_tls(&old));
+        assert_eq!(old.remove_formerly_ignored().len(), 1);
+        assert!(!has_tls(&old));
     }
 
     /// Breaks in production: a new cluster is less protected than its files say, or a broker stays down after an upgrade.

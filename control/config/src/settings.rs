@@ -275,7 +275,8 @@ impl Settings {
         let file = self.values.clone();
         let mut problems = Vec::new();
         for (name, value) in &file {
-            if let Some(error) = formerly_ignored::error(name, value, &file) {
+            let error = formerly_ignored::error(name, value, &file);
+            if let Some(error) = error.or_else(|| formerly_ignored::of_zookeeper(name, value, &file)) {
                 self.values.remove(name);
                 let origin = self.origins.remove(name);
                 problems.push(Problem { origin, error });

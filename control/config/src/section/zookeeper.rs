@@ -4,7 +4,8 @@ use crate::property::{Owner, Section, boolean, list, password, string};
 
 pub(super) const SECTION: Section = Section {
     title: "ZooKeeper",
-    intro: "The properties of Kafka 3.9 that secure the connections to ZooKeeper. They have an effect if ringlog.store is zookeeper://.",
+    intro: "The properties of Kafka 3.9 that secure the connections to ZooKeeper. They have an effect if ringlog.store or \
+            ringlog.store.next is zookeeper://.",
     owner: Owner::Broker,
     rows: &[
         boolean("zookeeper.set.acl").default("false").doc(

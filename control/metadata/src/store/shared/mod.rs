@@ -9,6 +9,7 @@
 //! PREFIX/log/OFFSET                    one record batch, by the offset of its first record (20 digits)
 //! PREFIX/log_head                      the log's id and next offset; each append changes it
 //! PREFIX/moved                         the offset at which this log has continued that of another store
+//! PREFIX/move_check-N                  exists while member N tests whether it may write, before a move
 //! PREFIX/snap_head                     the current snapshot, and the start of the log
 //! PREFIX/snap/NAME-CHUNK               a snapshot's bytes in pieces
 //! ```

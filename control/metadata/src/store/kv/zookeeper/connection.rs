@@ -53,7 +53,30 @@ struct Pending {
 
 impl Connection {
     /// Starts or continues the session of `ticket`, and authenticates. `round`: see [`transport::connect`].
+    ///
+    /// Releases up to 0.5.0 ignored the JAAS section, so its password may be outdated. A broker that needs no identity then does without.
     pub(super) async fn open(
+        config: &ZooKeeperConfig,
+        server: (&Endpoint, usize),
+        tls: Option<Arc<ClientConfig>>,
+        ticket: &SessionTicket,
+    ) -> Result<Connection, Ended> {
+        let opened = Connection::try_open(config, server, tls.clone(), ticket).await;
+        let may_skip = ticket.id == 0
+            && config.sasl_user.is_some()
+            && (!config.protects_znodes || config.user.is_some());
+        match opened {
+            Err(rejected @ Ended::Rejected(_)) if may_skip => {
+                let mut ticket = ticket.clone();
+                ticket.skips_sasl = true;
+                let opened = Connection::try_open(config, server, tls, &ticket).await;
+                opened.map_err(|_| rejected)
+            }
+            opened => opened,
+        }
+    }
+
+    async fn try_open(
         config: &ZooKeeperConfig,
         (server, round): (&Endpoint, usize),
         tls: Option<Arc<ClientConfig>>,
@@ -83,13 +106,13 @@ impl Connection {
             },
             ticket: ticket.clone(),
             heard: Instant::now(),
-            lacks_sasl: false,
+            lacks_sasl: ticket.skips_sasl,
         };
         ticket.encode(&mut connection.output.bytes);
         let renewed = ticket.renewed(connection.exchange().await?);
         let renewed = renewed.map_err(|error| connection.broken(error))?;
         connection.ticket = renewed.ok_or(Ended::SessionOver)?;
-        if let Some((user, password)) = &config.sasl_user {
+        if let Some((user, password)) = config.sasl_user.as_ref().filter(|_| !ticket.skips_sasl) {
             connection.authenticate((user, password)).await?;
         }
         if let Some((user, password)) = &config.user {

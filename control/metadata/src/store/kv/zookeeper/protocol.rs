@@ -156,6 +156,8 @@ pub(super) struct SessionTicket {
     pub(super) last_zxid: i64,
     /// As requested, then as the server has granted it.
     pub(super) timeout_ms: i32,
+    /// The servers have rejected the SASL user, and accept the session without it.
+    pub(super) skips_sasl: bool,
 }
 
 impl SessionTicket {
@@ -187,6 +189,7 @@ impl SessionTicket {
             id: message.try_get_i64()?,
             password: buffer(&mut message)?,
             last_zxid: self.last_zxid,
+            skips_sasl: self.skips_sasl,
         };
         Ok((ticket.timeout_ms > 0).then_some(ticket))
     }

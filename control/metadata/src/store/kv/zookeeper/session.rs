@@ -240,7 +240,9 @@ impl Session {
             );
         }
         if connection.lacks_sasl {
-            tracing::warn!("ZooKeeper has no SASL: the section Client of the JAAS file has no effect");
+            tracing::warn!(
+                "ZooKeeper has no SASL, or rejects the password: the section Client of the JAAS file has no effect"
+            );
         }
     }
 }
