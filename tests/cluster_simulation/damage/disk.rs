@@ -18,13 +18,13 @@ const JOURNALS: &str = "/data/ringlog-journal";
 const METADATA_LOG: &str = "__cluster_metadata-0";
 const DERIVED: [&str; 4] = [".index", ".timeindex", ".snapshot", "leader-epoch-checkpoint"];
 
-/// Fields of a batch header, see `docs/reference/formats.md`.
+/// Fields of a batch header, see `docs/internals/formats.md`.
 const BASE_OFFSET: Range<usize> = 0..8;
 const LENGTH: Range<usize> = 8..12;
 const LEADER_EPOCH: Range<usize> = 12..16;
 const MAGIC_TO_RECORD_COUNT: Range<usize> = 16..HEADER_BYTES;
 
-/// The layout of a journal's frame, see `docs/reference/formats.md`.
+/// The layout of a journal's frame, see `docs/internals/formats.md`.
 const BLOCK_BYTES: usize = 4096;
 const FRAME_MAGIC: &[u8] = b"RJF1";
 const FRAME_SEQUENCE_AT: usize = 24;

@@ -257,7 +257,7 @@ mod tests {
 
     #[test]
     fn layouts_match_format_md() {
-        // docs/reference/formats.md; a Kafka that uses the directory again reads them.
+        // docs/internals/formats.md; a Kafka that uses the directory again reads them.
         let leader_change = Control::LeaderChange {
             leader: BrokerId(2),
             voters: vec![BrokerId(1), BrokerId(2)],

@@ -84,7 +84,7 @@ mod tests {
 
     #[test]
     fn layouts_match_format_md() {
-        // docs/reference/formats.md; a Kafka that uses the directory again reads them.
+        // docs/internals/formats.md; a Kafka that uses the directory again reads them.
         let voters = VoterSet::parse("2@ab:9093").expect("voters");
         let voters = voters.with_directories(|_| Some(DirectoryId(Uuid::from_u128(5))));
         let mut expected = vec![0, 0, 2, 0, 0, 0, 2];
