@@ -3,8 +3,9 @@
 use std::fmt::Write;
 
 use super::property::{Applies, Owner, Property, Update};
+use super::providers::PROVIDERS;
 use super::scope::Scope;
-use super::section::without_effect::why_harmless;
+use super::section::without_effect::{SIZES, why_harmless};
 use super::table;
 
 /// The whole page. It is committed; update it with `cargo run -p config --example config_doc >
@@ -12,6 +13,8 @@ use super::table;
 pub fn markdown() -> String {
     let mut contents = Vec::new();
     let (mut effective, mut without_effect) = (String::new(), String::new());
+    // Many sections have the same reason to ignore properties, so their rows share one table.
+    let mut sizes: Vec<&Property> = Vec::new();
     for section in table::sections() {
         let documented = section.rows.iter().filter(|row| !row.internal);
         let (ignored, used): (Vec<&Property>, Vec<&Property>) =
@@ -26,7 +29,9 @@ pub fn markdown() -> String {
                 rows(section.owner, &used)
             );
         }
-        if !ignored.is_empty() {
+        if why_harmless(title) == SIZES {
+            sizes.extend(ignored);
+        } else if !ignored.is_empty() {
             let _ = write!(without_effect, "\n### {title}\n\n");
             if used.is_empty() {
                 let _ = write!(without_effect, "{intro} ");
@@ -35,6 +40,8 @@ pub fn markdown() -> String {
             without_effect.push_str(&rows(section.owner, &ignored));
         }
     }
+    let _ = write!(without_effect, "\n### Queues, buffers and waits\n\n{SIZES}\n\n");
+    without_effect.push_str(&rows(Owner::Broker, &sizes));
     contents.push(link(WITHOUT_EFFECT));
     let contents = contents.join(",\n");
     format!(
@@ -47,7 +54,7 @@ const INTRO: &str = "\
 
 <!-- Generated from the property table (control/config/src/section): cargo run -p config --example config_doc -->
 
-`ringlog serve --config FILE` reads Kafka's `server.properties`, with Kafka's names, units and defaults (4.4). `--set NAME=VALUE`
+`ringlog serve --config FILE` reads Kafka's `server.properties`, with the names and units of Kafka 4.4. `--set NAME=VALUE`
 and the flags named below override it. ringlog's own properties begin with `ringlog.`. The broker warns about unknown names and
 ignores them. If a property has an invalid value, the broker does not start, and lists all such values with their lines. The exceptions are
 `cordoned.log.dirs` and `log.remote.copy.lag.*`: it warns about their invalid values, and ignores those. In a container,
@@ -60,11 +67,8 @@ precedence: topic or group, broker, all brokers, file, default.
 Some properties can be set for one listener, as `listener.name.<listener>.<property>`, or for one SASL mechanism of it, as
 `listener.name.<listener>.<mechanism>.<property>`, with both names in lower case. Such a value has precedence over that of all listeners.
 
-*Rejected* means that only the default is accepted, because the feature does not exist. Kafka's properties that ringlog accepts and
-ignores are listed [at the end](#properties-without-effect).
-
-Earlier releases ignored some values that are rejected now. On a data directory that such a release made, the broker still starts and
-ignores them, and logs the error at each start. A new directory, or one of Kafka, does not start with them.
+A default is Kafka's, unless its row says that it differs. *Rejected* means that only the default is accepted, because the feature does
+not exist. Kafka's properties that ringlog accepts and ignores are listed [at the end](#properties-without-effect).
 ";
 
 const WITHOUT_EFFECT: &str = "Properties without effect";
@@ -117,6 +121,8 @@ fn rows(owner: Owner, properties: &[&Property]) -> String {
 
 fn change(row: &Property) -> &'static str {
     match row.update {
+        // DescribeConfigs calls it dynamic, as Kafka does, but `alter` rejects a change.
+        _ if row.name == PROVIDERS => "restart",
         Update::ReadOnly => "restart",
         Update::PerBroker => "broker",
         Update::ClusterWide => "all brokers",
@@ -154,11 +160,11 @@ fn meaning(row: &Property) -> String {
     }
     if let Some(difference) = row.differs {
         let kafka = match difference.kafka_default {
-            "" => "empty".to_owned(),
-            "unset" => "unset".to_owned(),
-            text => code(text),
+            "" => "Kafka's default is empty".to_owned(),
+            "unset" => "Kafka has no default".to_owned(),
+            text => format!("Kafka's default is {}", code(text)),
         };
-        text.push_str(&format!(" (Kafka: {kafka}; {}.)", difference.why));
+        text.push_str(&format!(" {kafka}. ringlog differs because {}.", difference.why));
     }
     escaped(&text)
 }
@@ -205,7 +211,10 @@ mod tests {
                     !row.internal && matches!(row.applies, Applies::AcceptedNoEffect(_)) == is_ignored
                 })
                 .map(|row| row.name);
-            assert_eq!(Vec::from_iter(listed), Vec::from_iter(expected));
+            let (mut listed, mut expected) = (Vec::from_iter(listed), Vec::from_iter(expected));
+            listed.sort_unstable();
+            expected.sort_unstable();
+            assert_eq!(listed, expected);
         }
     }
 }

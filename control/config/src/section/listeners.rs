@@ -13,7 +13,7 @@ pub(super) const SECTION: Section = Section {
             .high()
             .kafka_default(
                 "PLAINTEXT://:9092",
-                "by default clients need no authentication, so only this machine reaches the broker",
+                "clients need no authentication by default, so only this machine should reach the broker",
             )
             .per_broker()
             .flag("--listen")

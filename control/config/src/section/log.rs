@@ -16,7 +16,7 @@ pub(super) const SECTION: Section = Section {
         list("log.dir")
             .default("data")
             .high()
-            .kafka_default("/tmp/kafka-logs", "data survives a cleaned /tmp")
+            .kafka_default("/tmp/kafka-logs", "many systems erase /tmp")
             .doc("Directory for the data if log.dirs is unset."),
         list("cordoned.log.dirs")
             .default("")

@@ -12,7 +12,7 @@ pub(super) const SECTION: Section = Section {
             .default("")
             .low()
             .cluster_wide()
-            .kafka_default("org.apache.kafka.common.metrics.JmxReporter", "there is no JVM")
+            .kafka_default("org.apache.kafka.common.metrics.JmxReporter", "it has no JVM")
             .no_effect(reason::JVM)
             .doc("Java classes that report metrics."),
         int("metrics.num.samples")

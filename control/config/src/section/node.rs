@@ -131,7 +131,7 @@ pub(super) const SECTION: Section = Section {
             .default("400")
             .at_least(10)
             .ms()
-            .kafka_default("2000", "must be less than controller.quorum.fetch.timeout.ms")
+            .kafka_default("2000", "the value must be less than controller.quorum.fetch.timeout.ms")
             .doc("Quorum only: time that a member waits for an answer from another member."),
         int("controller.quorum.retry.backoff.ms")
             .default("20")

@@ -56,7 +56,8 @@ const REASONS: [(&str, &str); 21] = [
     ("Group configuration", ONE_ASSIGNOR),
 ];
 
-const SIZES: &str = "These tune threads, queues, buffers and waits that ringlog lacks or sizes itself. Clients get the same data.";
+/// Only for sections of broker properties: the manual lists their rows in one table.
+pub(crate) const SIZES: &str = "These tune threads, queues, buffers and waits that ringlog lacks or sizes itself. Clients get the same data.";
 const ONE_ASSIGNOR: &str = "Every group gets Kafka's default assignor.";
 
 /// Empty for a section in which every property has an effect.
