@@ -3,6 +3,7 @@
 //! The broker decides which error gets which code.
 
 mod access;
+mod backoff;
 pub mod base64;
 mod cluster;
 mod error_code;
@@ -21,6 +22,7 @@ pub mod utc;
 mod uuid_text;
 
 pub use access::{AclOperation, CLUSTER_NAME, PatternType, PermissionType, ResourceType};
+pub use backoff::Backoff;
 pub use cluster::{BrokerEpoch, BrokerId, ControllerEpoch, DirectoryId};
 pub use error_code::ErrorCode;
 pub use lean::{LeanCollect, LeanSort};

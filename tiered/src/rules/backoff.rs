@@ -20,7 +20,8 @@ impl Backoff {
     /// Half of the pause is random. Otherwise all partitions would return to the bucket at the same moment.
     pub(super) fn fail(&mut self, now: Timestamp, task_interval_ms: u64, dice: &mut Dice) {
         let longest_ms = task_interval_ms.clamp(LONGEST_PAUSE_MS.0, LONGEST_PAUSE_MS.1);
-        let half_ms = (FIRST_PAUSE_MS << self.failure_count.min(16)).min(longest_ms) / 2;
+        let delay = types::Backoff::from_millis(FIRST_PAUSE_MS, longest_ms).delay_at(self.failure_count);
+        let half_ms = delay.as_millis() as u64 / 2;
         self.failure_count = self.failure_count.saturating_add(1);
         (self.since, self.pause_ms) = (now, half_ms + dice.roll() % half_ms);
     }

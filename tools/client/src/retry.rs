@@ -8,13 +8,12 @@ use std::io::Write;
 use std::time::Duration;
 
 use reactor::Instant;
-use types::ErrorCode;
+use types::{Backoff, ErrorCode};
 
 use super::AskError;
 
 /// Kafka's `retry.backoff.ms` and `retry.backoff.max.ms`.
-const BACKOFF_MIN: Duration = Duration::from_millis(100);
-const BACKOFF_MAX: Duration = Duration::from_secs(1);
+const BACKOFF: Backoff = Backoff::from_millis(100, 1_000);
 /// A person who waits longer wants to know for what.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
@@ -131,9 +130,8 @@ fn tell(error: &AskError, left: Duration) {
 
 /// Doubles from try to try; a fifth more or less, so that many clients do not come back in step.
 fn backoff(attempt: u32, chance: u64) -> Duration {
-    let full = BACKOFF_MIN.saturating_mul(1 << attempt.min(10)).min(BACKOFF_MAX);
     let spread = (chance % 401) as u32; // 0..=400 thousandths above 80 %
-    full * (800 + spread) / 1000
+    BACKOFF.delay_at(attempt) * (800 + spread) / 1000
 }
 
 #[cfg(test)]
@@ -150,7 +148,7 @@ mod tests {
         assert_eq!(backoff(0, 200), Duration::from_millis(100));
         assert_eq!(backoff(1, 0), Duration::from_millis(160));
         assert_eq!(backoff(1, 400), Duration::from_millis(240));
-        assert_eq!(backoff(u32::MAX, 200), BACKOFF_MAX);
+        assert_eq!(backoff(u32::MAX, 200), BACKOFF.max);
     }
 
     /// Creates a topic at a broker that gives these answers, one after the other.

@@ -13,6 +13,7 @@ use futures_util::task::AtomicWaker;
 use net::http::{WebError, ask_url};
 use net::jwt::{Claims, KeysError, TokenError, VerificationKeys};
 use reactor::oneshot;
+use types::Backoff;
 
 use super::refresh_plan::{Pace, RefreshPlan};
 
@@ -80,8 +81,7 @@ impl IssuerKeys {
                 true => FILE_INTERVAL,
                 false => Duration::from_millis(settings.refresh_ms),
             },
-            backoff: Duration::from_millis(settings.retry_backoff_ms),
-            backoff_max: Duration::from_millis(settings.retry_backoff_max_ms),
+            backoff: Backoff::from_millis(settings.retry_backoff_ms, settings.retry_backoff_max_ms),
         };
         let keys = IssuerKeys(Arc::new(Shared {
             state: Mutex::new(State {

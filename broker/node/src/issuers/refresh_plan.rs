@@ -5,14 +5,14 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use reactor::Instant;
+use types::Backoff;
 
 /// How often the keys are read.
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
     pub refresh: Duration,
-    /// After the first failure. It doubles with each further one.
-    pub backoff: Duration,
-    pub backoff_max: Duration,
+    /// Pause after a failed reading.
+    pub backoff: Backoff,
 }
 
 #[derive(Debug)]
@@ -70,10 +70,7 @@ impl RefreshPlan {
         self.next = now
             + match is_successful {
                 true => self.pace.refresh,
-                false => {
-                    let doubled = self.pace.backoff.saturating_mul(1 << self.failures.min(20));
-                    doubled.min(self.pace.backoff_max)
-                }
+                false => self.pace.backoff.delay_at(self.failures.min(20)),
             };
         self.failures = if is_successful { 0 } else { self.failures + 1 };
         if self.missing.iter().any(|missing| self.is_open(missing)) {
@@ -127,8 +124,7 @@ mod tests {
 
     const PACE: Pace = Pace {
         refresh: Duration::from_secs(3600),
-        backoff: Duration::from_millis(100),
-        backoff_max: Duration::from_secs(10),
+        backoff: Backoff::from_millis(100, 10_000),
     };
 
     fn at(ms: u64) -> Instant {

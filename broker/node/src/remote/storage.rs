@@ -9,14 +9,13 @@ use config::RemoteConfig;
 use tiered::bucket::Bucket;
 use tiered::owner::Owner;
 use tiered::read::{FetchQuota, ReadCounters};
-use types::BrokerId;
+use types::{Backoff, BrokerId};
 
 use super::Problem;
 use super::counters::Counters;
 
-/// The pause between checks doubles up to ten task intervals, and up to this time.
-const PAUSE_MAX: Duration = Duration::from_secs(30);
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
+/// The pause between checks doubles up to ten task intervals, within these bounds.
+const BACKOFF: Backoff = Backoff::from_millis(100, 30_000);
 
 #[derive(Debug)]
 pub struct RemoteStorage {
@@ -69,10 +68,8 @@ impl RemoteStorage {
             // Every write waits for `is_writable`, which stays false.
             return tracing::info!(url = self.bucket.url(), "the bucket is ready, for reads only");
         }
-        let pause_max = PAUSE_MAX.min(Duration::from_millis(
-            self.config.task_interval_ms.saturating_mul(10),
-        ));
-        let mut pause = FIRST_PAUSE;
+        let max = Duration::from_millis(self.config.task_interval_ms.saturating_mul(10));
+        let mut backoff = Backoff::new(BACKOFF.first, max.clamp(BACKOFF.first, BACKOFF.max));
         loop {
             match self.check(broker).await {
                 Ok(()) => {
@@ -84,8 +81,7 @@ impl RemoteStorage {
                 Err(Problem::Superseded { .. }) => return,
                 Err(problem) => self.stop_writes(problem),
             }
-            reactor::sleep(pause).await;
-            pause = pause_max.min(pause * 2).max(FIRST_PAUSE);
+            reactor::sleep(backoff.next_delay()).await;
         }
     }
 

@@ -7,14 +7,15 @@ use net::registry::ReadRequest;
 use reactor::Instant;
 use registry::TOPIC;
 use shard::schemas_log::WAIT_MAX;
+use types::Backoff;
 
 use super::copy::LogCopy;
 use super::error::RegistryError;
 use super::host::Host;
 use super::link::Link;
 
-/// The pause after a failed read doubles from the first to the second of these. A new leader ends it.
-const RETRY_AFTER: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(500));
+/// Pause after a failed read. A new leader ends it.
+const BACKOFF: Backoff = Backoff::from_millis(10, 500);
 /// An image wakes the task. This is for the wake-up that a full mailbox has dropped.
 const IMAGE_POLL: Duration = Duration::from_secs(1);
 /// A shorter outage belongs to any election, and gets no line in the log.
@@ -22,20 +23,19 @@ const QUIET_TIME: Duration = Duration::from_secs(10);
 
 pub async fn run(host: Rc<Host>) {
     let link = Link::default();
-    let mut pause = RETRY_AFTER.0;
-    let mut outage = Outage::default();
+    let (mut backoff, mut outage) = (BACKOFF, Outage::default());
     host.publish();
     loop {
         let leader = host.leader().ok();
         let error = step(&host, &link).await.err();
         host.follow_error.replace(error.clone());
         let Some(error) = error else {
-            (pause, outage) = (RETRY_AFTER.0, Outage::default());
+            (backoff, outage) = (BACKOFF, Outage::default());
             continue;
         };
         outage.report(&error);
-        host.wait_until(pause, || host.leader().ok() != leader).await;
-        pause = (pause * 2).min(RETRY_AFTER.1);
+        host.wait_until(backoff.next_delay(), || host.leader().ok() != leader)
+            .await;
     }
 }
 

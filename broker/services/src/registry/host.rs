@@ -9,6 +9,7 @@ use node::{Caller, Node, RegistryHandle};
 use reactor::Instant;
 use reactor::sync::{Budget, Notify, Reservation};
 use registry::{Outcome, Request, Route, Server};
+use types::Backoff;
 
 use super::access::Acls;
 use super::catch_up::Probes;
@@ -26,8 +27,8 @@ pub const WAITER_BYTES: usize = 32 << 10;
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(9);
 /// Commands wait 30 s for an answer, and most serializers a minute.
 const TIMEOUT_MAX: Duration = Duration::from_secs(20);
-/// The pause between attempts doubles from the first to the second of these.
-const RETRY_AFTER: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(200));
+/// Pause between the attempts of a request.
+const BACKOFF: Backoff = Backoff::from_millis(5, 200);
 
 pub struct Host {
     pub node: Arc<Node>,
@@ -112,7 +113,7 @@ impl Host {
         deadline: Instant,
         mut attempt: impl AsyncFnMut() -> Result<T, RegistryError>,
     ) -> Result<T, RegistryError> {
-        let (mut pause, mut last) = (RETRY_AFTER.0, RegistryError::TimedOut);
+        let (mut backoff, mut last) = (BACKOFF, RegistryError::TimedOut);
         loop {
             let left = deadline.saturating_since(reactor::now());
             if left.is_zero() {
@@ -123,8 +124,7 @@ impl Host {
                 Ok(result) => return result,
                 Err(_) => return Err(last),
             }
-            let _changed_or_late = reactor::timeout(pause, self.changed.notified()).await;
-            pause = (pause * 2).min(RETRY_AFTER.1);
+            let _changed_or_late = reactor::timeout(backoff.next_delay(), self.changed.notified()).await;
         }
     }
 

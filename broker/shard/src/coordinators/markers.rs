@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
-use std::time::Duration;
 
 use coordinator::TransactionResult;
 use coordinator::transaction::{Markers, Partitions, TransactionVersion};
@@ -12,14 +11,13 @@ use metadata::image::ClusterImage;
 use net::messages::{WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest};
 use node::cluster::connection_pool::Purpose;
 use reactor::join_all;
-use types::{BrokerId, ErrorCode, PartitionId, TopicIdPartition};
+use types::{Backoff, BrokerId, ErrorCode, PartitionId, TopicIdPartition};
 
 use crate::partition::Marker;
 use crate::shard::{RemoteLeader, Shard, partition_keys, scatter};
 
-/// Pause before the leaders that did not write their markers are asked again. It doubles up to the maximum.
-const RETRY_AFTER: Duration = Duration::from_millis(10);
-const RETRY_AFTER_MAX: Duration = Duration::from_secs(1);
+/// Pause before the leaders that did not write their markers are asked again.
+const BACKOFF: Backoff = Backoff::from_millis(10, 1_000);
 
 /// Writes a marker to each partition. Tries until all have it: the outcome is decided, and consumers wait for it.
 /// Partitions that do not exist any more need none.
@@ -34,7 +32,7 @@ pub(super) async fn write(shard: &Rc<Shard>, markers: &Markers) {
     if planted::is(Bug::MarkerWrittenTwice) {
         let (shard, partitions) = (shard.clone(), markers.partitions.clone());
         reactor::spawn(async move {
-            reactor::sleep(RETRY_AFTER_MAX).await;
+            reactor::sleep(BACKOFF.max).await;
             write_until_done(&shard, marker, partitions).await;
         })
         .detach();
@@ -46,7 +44,7 @@ pub(super) async fn write(shard: &Rc<Shard>, markers: &Markers) {
 
 /// Writes the marker to partitions that had the same leader. Other ones do not wait for them.
 async fn write_until_done(shard: &Rc<Shard>, marker: Marker, mut left: Partitions) {
-    let mut retry_after = RETRY_AFTER;
+    let mut backoff = BACKOFF;
     loop {
         let by_leader = by_leader(&shard.image(), left).into_iter();
         let asked = by_leader.map(|(leader, partitions)| async move {
@@ -63,8 +61,7 @@ async fn write_until_done(shard: &Rc<Shard>, marker: Marker, mut left: Partition
             return;
         }
         tracing::debug!(producer_id = %marker.producer_id, partitions = ?left, "markers are not written yet");
-        reactor::sleep(retry_after).await;
-        retry_after = (retry_after * 2).min(RETRY_AFTER_MAX);
+        reactor::sleep(backoff.next_delay()).await;
     }
 }
 

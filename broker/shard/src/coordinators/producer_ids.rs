@@ -3,20 +3,18 @@
 use std::cell::{Cell, RefCell};
 use std::ops::Range;
 use std::rc::Rc;
-use std::time::Duration;
 
 use config::StoreUrl;
 use metadata::controller::{
     AllocateProducerIds, Request, Response, least_new_producer_id, least_unshared_producer_id, serves_tiering,
 };
 use reactor::sync::Notify;
-use types::{ErrorCode, ProducerId};
+use types::{Backoff, ErrorCode, ProducerId};
 
 use crate::shard::Shard;
 
-/// Pause after a failed request for a spare block. It doubles up to the maximum.
-const RETRY_AFTER: Duration = Duration::from_millis(200);
-const RETRY_AFTER_MAX: Duration = Duration::from_secs(10);
+/// Pause after a failed request for a spare block.
+const BACKOFF: Backoff = Backoff::from_millis(200, 10_000);
 
 /// The unused ids of this shard's blocks. A restart loses them, as in Kafka.
 #[derive(Default)]
@@ -78,22 +76,19 @@ pub async fn keep_spare(shard: Rc<Shard>) {
         return;
     }
     let ids = &shard.producer_ids;
-    let mut retry_after = RETRY_AFTER;
+    let mut backoff = BACKOFF;
     loop {
         // a starting broker has more urgent requests for the controller
         while shard.node.session.is_fenced() {
-            reactor::sleep(RETRY_AFTER).await;
+            reactor::sleep(BACKOFF.first).await;
         }
         match allocate(&shard).await {
             Ok(block) => {
                 ids.spare.set(Some((block.start, block.end)));
-                retry_after = RETRY_AFTER;
+                backoff = BACKOFF;
                 ids.spare_taken.notified().await;
             }
-            Err(_) => {
-                reactor::sleep(retry_after).await;
-                retry_after = (retry_after * 2).min(RETRY_AFTER_MAX);
-            }
+            Err(_) => reactor::sleep(backoff.next_delay()).await,
         }
     }
 }

@@ -9,7 +9,7 @@ use coordinator::transaction::{
 };
 use futures_util::future::LocalBoxFuture;
 use node::access::RequestContext;
-use types::{ErrorCode, RequestOf, ResourceType};
+use types::{Backoff, ErrorCode, RequestOf, ResourceType};
 
 use super::ask;
 use super::hosts::{Hosted, Hosts};
@@ -114,15 +114,13 @@ pub async fn after_markers(
 ) -> Result<Partitions, ErrorCode> {
     let config = &shard.node.config.transactions;
     let until = reactor::now() + Duration::from_millis(config.add_retry_max_ms.into());
-    let longest_pause = Duration::from_millis(config.add_retry_ms.into());
-    let mut pause = FIRST_PAUSE.min(longest_pause);
+    let mut backoff = Backoff::new(FIRST_PAUSE, Duration::from_millis(config.add_retry_ms.into()));
     loop {
         let answer = ask().await;
         if answer != Err(ErrorCode::ConcurrentTransactions) || reactor::now() >= until {
             return answer;
         }
-        reactor::sleep(pause).await;
-        pause = (pause * 2).min(longest_pause);
+        reactor::sleep(backoff.next_delay()).await;
     }
 }
 

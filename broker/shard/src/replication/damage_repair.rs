@@ -15,16 +15,15 @@ use engine::replica::FollowerView;
 use metadata::controller::{DamagedReplica, ReplicaDamage, ReportDamage, Request, Response};
 use metadata::image::PartitionImage;
 use reactor::Instant;
-use types::{BrokerId, Offset, TopicIdPartition};
+use types::{Backoff, BrokerId, Offset, TopicIdPartition};
 
 use super::damage::{self, DamagedReplicas, Entry, Stage, can_repair, is_overdue};
 use super::refetch::{Refetch, RefetchError};
 use crate::partition::Partition;
 use crate::shard::Shard;
 
-/// Pause before the next look at a stage. It doubles up to the maximum.
-const PAUSE: Duration = Duration::from_millis(20);
-const PAUSE_MAX: Duration = Duration::from_millis(500);
+/// Pause before the next look at a stage.
+const BACKOFF: Backoff = Backoff::from_millis(20, 500);
 
 /// After this time an abandoned repair is tried again: a replica with the records may have returned. A guess.
 const TRY_AGAIN_AFTER: Duration = Duration::from_secs(600);
@@ -40,7 +39,7 @@ pub(super) async fn run(shard: Rc<Shard>, key: TopicIdPartition, number: u64) {
         all_active_since: None,
         asked_for: Vec::new(),
     };
-    let mut pause = PAUSE;
+    let mut backoff = BACKOFF;
     while let Some((entry, partition)) = repair.current() {
         repair.note_brokers(&partition);
         match entry.stage {
@@ -53,10 +52,9 @@ pub(super) async fn run(shard: Rc<Shard>, key: TopicIdPartition, number: u64) {
             Stage::Abandoned => repair.end_if_due(&entry, &partition).await,
         }
         if repair.current().is_some_and(|(now, _)| now.stage == entry.stage) {
-            reactor::sleep(pause).await;
-            pause = (pause * 2).min(PAUSE_MAX);
+            reactor::sleep(backoff.next_delay()).await;
         } else {
-            pause = PAUSE;
+            backoff = BACKOFF;
         }
     }
 }

@@ -18,8 +18,7 @@ use engine::replica::{Diverging, FetchedPartition, FollowerAction, Refusal, Tier
 use engine::thresholds;
 use futures_util::future::{Either, select};
 use net::fetch::{ReplicaFetchResponse, ReplicaFetchedPartition, to_i32};
-use types::TopicIdPartition;
-use types::{ErrorCode, LeaderEpoch, Offset, PartitionId};
+use types::{Backoff, ErrorCode, LeaderEpoch, Offset, PartitionId, TopicIdPartition};
 
 use super::bootstrap::Bootstrap;
 use super::commits::{self, Commit};
@@ -34,10 +33,8 @@ use super::room;
 use crate::partition::{Partition, RemoteTier};
 use crate::shard::Shard;
 
-/// Pause before the next connection attempt. It doubles up to the maximum, and ends early when partitions are
-/// added or removed.
-const RETRY_AFTER: Duration = Duration::from_millis(20);
-const RETRY_AFTER_MAX: Duration = Duration::from_secs(1);
+/// Pause before the next connection attempt. It ends early when partitions are added or removed.
+const BACKOFF: Backoff = Backoff::from_millis(20, 1_000);
 
 /// `max.wait.ms` of a fetch while another task truncates or commits a log, because only the next fetch can name that
 /// partition. A guess: fifty fetches a second while the task waits for compaction or for free space.
@@ -53,7 +50,7 @@ const BACKLOG_BYTES_MIN_SIMULATED: u64 = 1 << 10;
 
 /// Runs as long as the shard.
 pub(super) async fn run(shard: Rc<Shard>, fetcher: Rc<Fetcher>) {
-    let mut pause = RETRY_AFTER;
+    let mut backoff = BACKOFF;
     let mut watch = LinkWatch::new(&shard, fetcher.leader);
     while !fetcher.is_stopped() {
         if fetcher.is_empty() && !watch.needs_probe() {
@@ -62,23 +59,22 @@ pub(super) async fn run(shard: Rc<Shard>, fetcher: Rc<Fetcher>) {
         }
         let began = reactor::now();
         match follow_leader(&shard, &fetcher, &mut watch).await {
-            Ok(()) => pause = RETRY_AFTER,
+            Ok(()) => backoff = BACKOFF,
             // The registration will follow soon.
-            Err(FetchError::NotRegistered) => reactor::sleep(RETRY_AFTER).await,
+            Err(FetchError::NotRegistered) => reactor::sleep(BACKOFF.first).await,
             Err(error) => {
                 tracing::debug!(leader = %fetcher.leader, %error, "fetching from the leader was interrupted");
                 if fetcher.may_delay_producers() {
                     watch.failed();
                 }
-                if reactor::now().saturating_since(began) > RETRY_AFTER_MAX {
-                    pause = RETRY_AFTER; // the session worked for a while
+                if reactor::now().saturating_since(began) > BACKOFF.max {
+                    backoff = BACKOFF; // the session worked for a while
                 }
                 fetcher.link.set(match (&error, fetcher.link.get()) {
                     (FetchError::Link(LinkError::Lost(_)), LinkState::Works) => LinkState::Closed,
                     _ => LinkState::Broken,
                 });
-                let _woken_or_late = reactor::timeout(pause, fetcher.wake.notified()).await;
-                pause = (pause * 2).min(RETRY_AFTER_MAX);
+                let _woken_or_late = reactor::timeout(backoff.next_delay(), fetcher.wake.notified()).await;
             }
         }
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use engine::replica::{ASK_AGAIN_AFTER, AlterIsr, AlterRefusal};
 use metadata::controller::{AlterPartition, AlterPartitionItem, AlteredPartition, Request, Response};
 use metadata::image::LeaderRecovery;
-use types::{ErrorCode, TopicIdPartition};
+use types::{Backoff, ErrorCode, TopicIdPartition};
 
 use crate::shard::Shard;
 
@@ -18,14 +18,13 @@ const LINGER: Duration = Duration::from_millis(5);
 /// Partitions per request. The controller writes them in one batch. A guess.
 const ITEMS_MAX: usize = 2000;
 
-/// Pause after a request without a decision. It doubles up to the maximum.
-const RETRY_AFTER: Duration = Duration::from_millis(50);
-const RETRY_AFTER_MAX: Duration = Duration::from_secs(1);
+/// Pause after a request without a decision.
+const BACKOFF: Backoff = Backoff::from_millis(50, 1_000);
 
 /// Runs as long as the shard.
 pub(super) async fn run(shard: Rc<Shard>) {
     let changes = shard.replication.isr_changes.clone();
-    let mut retry_after = RETRY_AFTER;
+    let mut backoff = BACKOFF;
     loop {
         changes.wanted().await;
         reactor::sleep(LINGER).await;
@@ -35,11 +34,10 @@ pub(super) async fn run(shard: Rc<Shard>) {
                 break;
             }
             if ask(&shard, &asked).await {
-                retry_after = RETRY_AFTER;
+                backoff = BACKOFF;
                 continue;
             }
-            reactor::sleep(retry_after).await;
-            retry_after = (retry_after * 2).min(RETRY_AFTER_MAX);
+            reactor::sleep(backoff.next_delay()).await;
             for (key, change) in &asked {
                 refused(&shard, key, change, AlterRefusal::Unavailable);
             }

@@ -3,20 +3,18 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
-use std::time::Duration;
 
 use config::Durability;
 use futures_util::{StreamExt, stream};
 use metadata::controller::{LogTail, ReportLogs, ReportedLog, Request};
 use reactor::sync::Notify;
-use types::{LeaderEpoch, Offset, TopicIdPartition};
+use types::{Backoff, LeaderEpoch, Offset, TopicIdPartition};
 
 use super::damage::can_repair;
 use crate::shard::Shard;
 
-/// Pause between two reports. It doubles up to the maximum. The controller keeps reports only in memory, and decides when one arrives.
-const PAUSE: Duration = Duration::from_millis(20);
-const PAUSE_MAX: Duration = Duration::from_millis(500);
+/// Pause between two reports. The controller keeps reports only in memory, and decides when one arrives.
+const BACKOFF: Backoff = Backoff::from_millis(20, 500);
 
 /// Logs per request. The controller writes their elections in one batch. A guess.
 const ITEMS_MAX: usize = 2000;
@@ -53,7 +51,7 @@ impl LogReports {
 /// Runs as long as the shard.
 pub(super) async fn run(shard: Rc<Shard>) {
     let reports = &shard.replication.log_reports;
-    let mut pause = PAUSE;
+    let mut backoff = BACKOFF;
     while !shard.partitions.is_stopping() {
         if reports.wanted.borrow().is_empty() {
             reports.changed.notified().await;
@@ -64,11 +62,10 @@ pub(super) async fn run(shard: Rc<Shard>) {
             described.buffer_unordered(OPENING_AT_ONCE).collect::<()>().await;
             send(&shard, keys).await;
         }
-        let is_changed = reactor::timeout(pause, reports.changed.notified()).await.is_ok();
-        pause = (pause * 2).min(PAUSE_MAX);
-        if is_changed {
-            pause = PAUSE;
-            reactor::sleep(PAUSE).await; // more partitions follow
+        let changed = reactor::timeout(backoff.next_delay(), reports.changed.notified()).await;
+        if changed.is_ok() {
+            backoff = BACKOFF;
+            reactor::sleep(BACKOFF.first).await; // more partitions follow
         }
     }
 }

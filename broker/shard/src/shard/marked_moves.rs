@@ -8,13 +8,12 @@ use std::time::Duration;
 use metadata::controller::{BalanceCommand, Request};
 use node::log_dirs::{Assigned, DirIndex};
 use reactor::sync::Notify;
-use types::TopicIdPartition;
+use types::{Backoff, TopicIdPartition};
 
 use super::{Shard, moving};
 
-/// Pause after an attempt that has not ended the mark. It doubles up to the maximum. A guess.
-const PAUSE: Duration = Duration::from_secs(2);
-const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// Pause after an attempt that has not ended the mark. A guess.
+const BACKOFF: Backoff = Backoff::from_millis(2_000, 60_000);
 
 /// How often a fenced broker checks whether it may begin.
 const FENCE_CHECK_EVERY: Duration = Duration::from_millis(200);
@@ -79,7 +78,7 @@ pub(super) fn follow(shard: &Rc<Shard>) {
 }
 
 async fn run(shard: Rc<Shard>, key: TopicIdPartition, marked: Rc<MarkedMove>) {
-    let mut pause = PAUSE;
+    let mut backoff = BACKOFF;
     while !marked.has_ended.get() && !shard.partitions.is_stopping() {
         // The image may be outdated, and the controller could not learn of the new directory.
         if shard.node.session.is_fenced() {
@@ -96,7 +95,6 @@ async fn run(shard: Rc<Shard>, key: TopicIdPartition, marked: Rc<MarkedMove>) {
         } else {
             moving::run_marked(&shard, key, marked.to).await;
         }
-        let _changed_or_late = reactor::timeout(pause, marked.changed.notified()).await;
-        pause = (pause * 2).min(PAUSE_MAX);
+        let _changed_or_late = reactor::timeout(backoff.next_delay(), marked.changed.notified()).await;
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use config::{BalanceChange, MoveMark};
-use types::DirectoryId;
+use types::{Backoff, DirectoryId};
 
 use super::key::PartitionKey;
 use super::timing::Timing;
@@ -21,8 +21,8 @@ pub(super) struct History {
     requests: BTreeMap<PartitionKey, Request>,
     /// With the time at which the cooldown began.
     cooldowns: BTreeMap<PartitionKey, (Cooldown, Duration)>,
-    /// The time of the last refusal, and the pause after it.
-    refusals: BTreeMap<PartitionKey, (Duration, Duration)>,
+    /// The time of the last refusal, and the number of refusals before it.
+    refusals: BTreeMap<PartitionKey, (Duration, u32)>,
     /// When a move to each broker was last cancelled for a fault of that broker.
     failed_targets: BTreeMap<i32, Duration>,
 }
@@ -61,8 +61,8 @@ pub(super) struct Changes {
     pub has_ended_cooldowns: bool,
 }
 
-/// The pause after a refusal doubles from this, up to the window. Most refusals only mean that the ISR has just changed.
-const REFUSAL_PAUSE_MIN: Duration = Duration::from_millis(500);
+/// The pause after a refusal doubles up to the window. Most refusals only mean that the ISR has just changed.
+const REFUSAL_BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::MAX);
 /// A request that the controller has not answered may still take effect for this long.
 const REQUEST_AGE_MAX: Duration = Duration::from_secs(120);
 
@@ -224,15 +224,15 @@ impl History {
     }
 
     pub fn refused(&mut self, now: Duration, key: PartitionKey) {
-        let last = self.refusals.get(&key).map(|(_, pause)| pause.saturating_mul(2));
-        self.refusals
-            .insert(key, (now, last.unwrap_or(REFUSAL_PAUSE_MIN)));
+        let step = self.refusals.get(&key).map_or(0, |(_, step)| step + 1);
+        self.refusals.insert(key, (now, step));
     }
 
     /// Whether the controller has refused a request for the partition a moment ago.
     pub fn is_pausing(&self, now: Duration, key: PartitionKey, timing: Timing) -> bool {
         let refusal = self.refusals.get(&key);
-        refusal.is_some_and(|(at, pause)| now.saturating_sub(*at) < timing.window.min(*pause))
+        let pause = |step| timing.window.min(REFUSAL_BACKOFF.delay_at(step));
+        refusal.is_some_and(|(at, step)| now.saturating_sub(*at) < pause(*step))
     }
 
     pub fn is_any_pausing(&self, now: Duration, timing: Timing) -> bool {

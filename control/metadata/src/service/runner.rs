@@ -29,7 +29,7 @@ use super::snapshots::Snapshots;
 use crate::image::{ClusterImage, Delta};
 use crate::record::Record;
 use crate::store::LeadError;
-use types::{BrokerId, ControllerEpoch};
+use types::{Backoff, BrokerId, ControllerEpoch};
 
 /// Publishes images to the shards. Runs on the control thread.
 pub trait Publish: Send + 'static {
@@ -79,31 +79,23 @@ const HOLD_OFF_MAX: Duration = Duration::from_millis(40);
 const STALLED_HOLD_OFF: Duration = Duration::from_millis(300);
 /// Pause between two campaigns of this member. It doubles while the member leads only shortly: otherwise two
 /// members that cannot reach each other would depose each other in turn.
-const CAMPAIGN_AGAIN_AFTER: Duration = Duration::from_millis(250);
-const CAMPAIGN_AGAIN_AFTER_MAX: Duration = Duration::from_secs(30);
+const CAMPAIGN_BACKOFF: Backoff = Backoff::from_millis(250, 30_000);
 const LED_LONG: Duration = Duration::from_secs(20);
 /// Pause after a campaign that a shared store rejected. A full etcd writes an alarm into its log for each
 /// try.
 const REJECTED_PAUSE: Duration = Duration::from_secs(1);
 
 /// When this member may campaign again.
+#[derive(Default)]
 struct CampaignBackoff {
     not_before: Option<Instant>,
-    wait: Duration,
-}
-
-impl Default for CampaignBackoff {
-    fn default() -> CampaignBackoff {
-        CampaignBackoff {
-            not_before: None,
-            wait: CAMPAIGN_AGAIN_AFTER,
-        }
-    }
+    /// Consecutive terms that ended within [`LED_LONG`].
+    short_terms: u32,
 }
 
 impl CampaignBackoff {
     fn tried(&mut self) {
-        self.not_before = Some(reactor::now() + CAMPAIGN_AGAIN_AFTER);
+        self.not_before = Some(reactor::now() + CAMPAIGN_BACKOFF.first);
     }
 
     fn refused(&mut self) {
@@ -111,12 +103,8 @@ impl CampaignBackoff {
     }
 
     fn led(&mut self, time: Duration) {
-        self.wait = if time > LED_LONG {
-            CAMPAIGN_AGAIN_AFTER
-        } else {
-            (self.wait * 2).min(CAMPAIGN_AGAIN_AFTER_MAX)
-        };
-        self.not_before = Some(reactor::now() + self.wait);
+        self.short_terms = if time > LED_LONG { 0 } else { self.short_terms + 1 };
+        self.not_before = Some(reactor::now() + CAMPAIGN_BACKOFF.delay_at(self.short_terms));
     }
 
     fn left(&self) -> Duration {

@@ -28,7 +28,7 @@ use std::time::Duration;
 
 use config::{MirrorStop, is_losing_lead, lead_over};
 use reactor::Instant;
-use types::{ErrorCode, LeaderEpoch, Offset, Timestamp};
+use types::{Backoff, ErrorCode, LeaderEpoch, Offset, Timestamp};
 use uuid::Uuid;
 
 use super::freshness::Freshness;
@@ -89,9 +89,8 @@ struct Failure {
 
 /// The first version of Fetch that has `LastFetchedEpoch` (KIP-595).
 const LAST_EPOCH_SINCE: i16 = 12;
-/// The pause after a failure doubles this often, to 3.2 s.
-const FIRST_PAUSE: Duration = Duration::from_millis(50);
-const DOUBLINGS_MAX: u32 = 6;
+/// Pause after a failure.
+const BACKOFF: Backoff = Backoff::from_millis(50, 3_200);
 /// Elections and restarts on the source cause failures for some seconds, which are no problem yet. A guess.
 const TOLERATED_FOR: Duration = Duration::from_secs(3);
 
@@ -238,7 +237,7 @@ impl PartitionCopy {
             count: count.saturating_add(1),
         });
         // Partitions that fail alike end their pauses at the same time, and share one request.
-        let pause_ns = (FIRST_PAUSE.as_nanos() as u64) << count.min(DOUBLINGS_MAX);
+        let pause_ns = BACKOFF.delay_at(count).as_nanos() as u64;
         let until = Instant::from_nanos((now.as_nanos() / pause_ns + 1).saturating_mul(pause_ns));
         self.actions.push_back(Action::PauseUntil(until));
     }

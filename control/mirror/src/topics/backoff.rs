@@ -1,15 +1,14 @@
 //! Delays the next attempt to adopt an empty topic after the controller has rejected one. Each attempt raises the leader epochs twice.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use reactor::Instant;
+use types::Backoff;
 
 use crate::Problem;
 
 /// The delay doubles between these guesses. An operator who has removed the cause waits at most for the longer one.
-const DELAY_MIN: Duration = Duration::from_secs(1);
-const DELAY_MAX: Duration = Duration::from_secs(300);
+const BACKOFF: Backoff = Backoff::from_millis(1_000, 300_000);
 
 /// The last rejection of each topic.
 #[derive(Debug, Default)]
@@ -18,23 +17,21 @@ pub struct AdoptionBackoff(BTreeMap<String, Rejection>);
 #[derive(Debug)]
 struct Rejection {
     at: Instant,
-    delay: Duration,
+    /// Number of earlier rejections of the topic.
+    step: u32,
     problem: Problem,
 }
 
 impl AdoptionBackoff {
     pub fn handle_rejection(&mut self, at: Instant, topic: &str, problem: Problem) {
-        let delay = self
-            .0
-            .get(topic)
-            .map_or(DELAY_MIN, |last| DELAY_MAX.min(last.delay * 2));
-        self.0.insert(topic.to_owned(), Rejection { at, delay, problem });
+        let step = self.0.get(topic).map_or(0, |last| last.step + 1);
+        self.0.insert(topic.to_owned(), Rejection { at, step, problem });
     }
 
     /// The problem to report instead of a new attempt. `None`: an attempt is due.
     pub fn recent_rejection(&self, now: Instant, topic: &str) -> Option<&Problem> {
         let last = self.0.get(topic)?;
-        (now < last.at + last.delay).then_some(&last.problem)
+        (now < last.at + BACKOFF.delay_at(last.step)).then_some(&last.problem)
     }
 
     /// Forgets all topics but those that still wait for their adoption.
@@ -45,6 +42,8 @@ impl AdoptionBackoff {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
     use crate::ProblemKind;
     use crate::observed::fixtures::problem;

@@ -9,12 +9,12 @@ use mirror::copy::{LogFacts, MirrorLog, problems};
 use shard::close_if_unused;
 use shard::partition::{Partition, whole_log};
 use shard::replication::mirror::log_state;
-use types::{LeaderEpoch, Offset, Timestamp};
+use types::{Backoff, LeaderEpoch, Offset, Timestamp};
 
 use super::entry::Entry;
 
-/// The pause before the next check of a log that is not ready doubles between these.
-const LOAD_PAUSE: (Duration, Duration) = (Duration::from_millis(5), Duration::from_secs(2));
+/// Pause before the next check of a log that is not ready.
+const BACKOFF: Backoff = Backoff::from_millis(5, 2_000);
 
 pub(super) struct OpenLog<'a>(pub &'a Partition);
 
@@ -70,18 +70,17 @@ pub(super) fn load(entry: &Rc<Entry>) {
     }
     let entry = entry.clone();
     reactor::spawn(async move {
-        let mut pause = LOAD_PAUSE.0;
-        loop {
+        for step in 0.. {
             // The shard may still be applying the image, and have the facts in a moment.
-            reactor::sleep(pause).await;
-            pause = (pause * 2).min(LOAD_PAUSE.1);
+            reactor::sleep(BACKOFF.delay_at(step)).await;
             let _visit = entry.link.worker.visits.reserve(1).await;
             if entry.is_retired() || try_load(&entry) {
                 return;
             }
+            let is_overdue = BACKOFF.delay_at(step + 1) == BACKOFF.max;
             match open(&entry).await.map(|_held| try_load(&entry)) {
                 Ok(true) => return close_if_unused(entry.shard(), &entry.key).await,
-                Err(problem) if pause == LOAD_PAUSE.1 => *entry.blocker.borrow_mut() = Some(problem),
+                Err(problem) if is_overdue => *entry.blocker.borrow_mut() = Some(problem),
                 Ok(false) | Err(_) => {}
             }
         }

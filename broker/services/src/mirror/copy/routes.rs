@@ -14,7 +14,7 @@ use mirror::Problem;
 use mirror::copy::problems;
 use net::client::Client;
 use reactor::Instant;
-use types::{ErrorCode, LeaderEpoch, LeanCollect};
+use types::{Backoff, ErrorCode, LeaderEpoch, LeanCollect};
 use uuid::Uuid;
 
 use super::actions;
@@ -23,8 +23,7 @@ use super::link::Link;
 use crate::mirror::source::{self, connect_to_broker, problem_of};
 
 /// The least time between two requests, as Kafka's `retry.backoff.ms`. It doubles while the requests fail.
-const REFRESH_AFTER: Duration = Duration::from_millis(100);
-const REFRESH_AFTER_MAX: Duration = Duration::from_secs(2);
+const BACKOFF: Backoff = Backoff::from_millis(100, 2_000);
 /// A broker that has lost its controller answers with old leaders. So partitions that still wait after this time ask another one.
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(10);
 
@@ -43,7 +42,7 @@ pub(super) async fn run(link: Rc<Link>) {
         connection: None,
         first_address: 0,
     };
-    let mut pause = REFRESH_AFTER;
+    let mut failures = 0;
     while !link.is_closed() {
         let now = reactor::now();
         let next_due = link.waiting.borrow().keys().next().map(|(at, _)| *at);
@@ -54,11 +53,9 @@ pub(super) async fn run(link: Rc<Link>) {
             router.first_address += 1;
         }
         if next_due.is_some_and(|at| at <= now) {
-            pause = match router.refresh(now).await {
-                true => REFRESH_AFTER,
-                false => (pause * 2).min(REFRESH_AFTER_MAX),
-            };
-            reactor::sleep(pause).await;
+            let is_refreshed = router.refresh(now).await;
+            failures = if is_refreshed { 0 } else { failures + 1 };
+            reactor::sleep(BACKOFF.delay_at(failures)).await;
             continue;
         }
         let ends = router.connection.as_ref().map(|(_, until)| *until);

@@ -12,7 +12,7 @@ use node::remote::RemoteStorage;
 use reactor::Instant;
 use reactor::sync::Budget;
 use shard::Shard;
-use types::{ErrorCode, LeaderEpoch, TopicIdPartition};
+use types::{Backoff, ErrorCode, LeaderEpoch, TopicIdPartition};
 
 use super::error::RecoveryError;
 use super::steps::Recovery;
@@ -23,9 +23,8 @@ const AT_ONCE: usize = 32;
 /// Downloads of one shard at a time. Each holds about 8 MiB.
 const DOWNLOADS_AT_ONCE: usize = 2;
 
-/// Pause after a failure. It doubles up to the maximum.
-const RETRY_AFTER: Duration = Duration::from_millis(100);
-const RETRY_AFTER_MAX: Duration = Duration::from_secs(10);
+/// Pause after a failure.
+const BACKOFF: Backoff = Backoff::from_millis(100, 10_000);
 /// In an outage all recoveries fail in the same way.
 const WARN_EVERY: Duration = Duration::from_secs(30);
 
@@ -59,8 +58,9 @@ pub async fn run(shard: Rc<Shard>, remote: Arc<RemoteStorage>) {
 impl Recoverer {
     /// Tries until the partition has recovered, has another leader epoch, or is deleted.
     async fn recover(self: Rc<Self>, key: TopicIdPartition, epoch: LeaderEpoch) {
-        let mut retry_after = RETRY_AFTER;
+        let mut backoff = BACKOFF;
         while self.recovering(&key, epoch).is_some() {
+            let retry_after = backoff.next_delay();
             let recovered = Recovery::run(&self, key, epoch).await;
             let result = match recovered {
                 Ok(()) => self.report(key, epoch).await,
@@ -76,7 +76,6 @@ impl Recoverer {
             }
             if self.recovering(&key, epoch).is_some() {
                 reactor::sleep(retry_after).await;
-                retry_after = (retry_after * 2).min(RETRY_AFTER_MAX);
             }
         }
         self.running.borrow_mut().remove(&(key, epoch));

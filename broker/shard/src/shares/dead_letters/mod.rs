@@ -9,7 +9,6 @@ mod queue;
 
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Duration;
 
 use batch::{Built, Copies, Origin};
 use bytes::BytesMut;
@@ -20,7 +19,7 @@ use metadata::controller::serves_dead_letters;
 use node::cluster::connection_pool::Purpose;
 use queue::{Queue, QueueError};
 use reactor::sync::Budget;
-use types::{ErrorCode, Offset, PartitionId, Timestamp, TopicIdPartition};
+use types::{Backoff, ErrorCode, Offset, PartitionId, Timestamp, TopicIdPartition};
 
 use super::source::{SourceError, read_chunk};
 use crate::coordinators::groups;
@@ -28,9 +27,9 @@ use crate::partition::FetchWaiter;
 use crate::partition::whole_log::CHUNK_BYTES;
 use crate::shard::Shard;
 
-/// Kafka's attempts, and its pause before the second one. The pause doubles.
+/// Kafka's attempts, and its pauses between them.
 const ATTEMPTS_MAX: u32 = 5;
-const RETRY_AFTER: Duration = Duration::from_secs(1);
+const BACKOFF: Backoff = Backoff::from_millis(1_000, 8_000);
 
 /// Memory per core for batches that are being written. A guess: a few of the largest usual batches.
 const MEMORY_BYTES: usize = 16 << 20;
@@ -88,7 +87,6 @@ pub(super) async fn write(
     leader_epoch: i32,
     letters: &[DeadLetter],
 ) -> Option<usize> {
-    let mut retry_after = RETRY_AFTER;
     let mut attempt = 1;
     let presence = Arc::default();
     let reader = ReaderId::of(&presence);
@@ -102,13 +100,12 @@ pub(super) async fn write(
             }
             // These are no attempts: after the last one, the queue would not even get the headers. The memory is free meanwhile.
             Err(Failure::Bucket(SourceError::Loading)) => {
-                let _woken_or_late = reactor::timeout(RETRY_AFTER, downloaded).await;
+                let _woken_or_late = reactor::timeout(BACKOFF.first, downloaded).await;
             }
-            Err(Failure::Bucket(_)) => reactor::sleep(RETRY_AFTER).await,
+            Err(Failure::Bucket(_)) => reactor::sleep(BACKOFF.first).await,
             Err(failure) if failure.is_temporary() && attempt < ATTEMPTS_MAX => {
                 tracing::debug!(group = %key.group, topic, %failure, "a dead-letter queue does not take records yet");
-                reactor::sleep(retry_after).await;
-                retry_after *= 2;
+                reactor::sleep(BACKOFF.delay_at(attempt - 1)).await;
                 attempt += 1;
             }
             Err(failure) => {

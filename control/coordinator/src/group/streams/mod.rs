@@ -16,6 +16,8 @@ pub(super) mod topology;
 
 use std::sync::Arc;
 
+use types::Backoff;
+
 use crate::MonotonicMs;
 use crate::group::consumer::subscription::TopicsVersion;
 use crate::group::record::Topology;
@@ -54,15 +56,14 @@ struct TopicCreation {
 
 impl TopicCreation {
     /// A first failure is often over soon. Later ones have another reason, such as missing rights.
-    const FIRST_PAUSE_MS: i64 = 1_000;
-    const DOUBLED: u32 = 6;
+    const BACKOFF: Backoff = Backoff::from_millis(1_000, 64_000);
 
     /// Whether to try now.
     fn begin(&mut self, now: MonotonicMs) -> bool {
         if self.next_at.is_some_and(|at| now < at) {
             return false;
         }
-        self.next_at = Some(now.after_ms(Self::FIRST_PAUSE_MS << self.tries.min(Self::DOUBLED)));
+        self.next_at = Some(now.after_ms(Self::BACKOFF.delay_at(self.tries).as_millis() as i64));
         self.tries += 1;
         true
     }

@@ -481,8 +481,7 @@ pub(super) struct Backoff {
 }
 
 impl Backoff {
-    const FIRST: Duration = Duration::from_millis(5);
-    const LONGEST: Duration = Duration::from_millis(500);
+    const DELAYS: types::Backoff = types::Backoff::from_millis(5, 500);
     const LOG_AFTER: Duration = Duration::from_secs(2);
     const LOG_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -491,7 +490,7 @@ impl Backoff {
     }
 
     pub(super) async fn pause(&mut self, why: &str) {
-        let doublings = self.tries.min(10);
+        let longest = Self::DELAYS.delay_at(self.tries);
         self.tries = self.tries.saturating_add(1);
         let now = reactor::now();
         let log_at = *self.log_at.get_or_insert(now + Self::LOG_AFTER);
@@ -499,7 +498,6 @@ impl Backoff {
             tracing::warn!(tries = self.tries, why, "waiting for the store");
             self.log_at = Some(now + Self::LOG_INTERVAL);
         }
-        let longest = (Self::FIRST * 2u32.pow(doublings)).min(Self::LONGEST);
         // Random, so that the members do not all return at once.
         let nanos = u64::try_from(longest.as_nanos()).unwrap_or(1).max(2);
         let half = nanos / 2;
