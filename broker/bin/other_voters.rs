@@ -28,10 +28,10 @@ pub(super) struct Objection {
 #[derive(Debug, PartialEq, Eq)]
 enum Reason {
     HasLeader(BrokerId),
-    /// It waits for a leader.
+    /// The voter has a log, and waits for a leader.
     HasLog,
-    /// Its port accepts connections, but it does not tell its state. It may be suspended, or ask for a secret or a
-    /// certificate that this command lacks.
+    /// The voter's port accepts connections, but the voter does not report its state. It may be suspended, or
+    /// ask for a secret or a certificate that this command lacks.
     IsRunning,
 }
 

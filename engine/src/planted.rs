@@ -136,7 +136,8 @@ types::planted_bugs! {
         ErasedBeforeReplayFrom,
         /// The first write to a journal file that begins again may cover several of its old frames.
         RewoundWithLargeFrame,
-        /// The same, for the only file of a journal that has no room to grow.
+        /// A journal without room to grow rewinds its only file, and the first write may cover several old
+        /// frames.
         OnlyFileRewoundWithLargeFrame,
         /// A new log start counts as durable before its directory is synced.
         LogStartNotSynced,

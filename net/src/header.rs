@@ -52,7 +52,8 @@ impl RequestHeader {
         Self::split_next(frame, &mut StrBytes::new())
     }
 
-    /// The same for a connection, whose requests usually share one client id. Updates `last_client_id`.
+    /// Splits the header off the next frame of a connection, whose requests usually share one client id.
+    /// Updates `last_client_id`.
     pub(crate) fn split_next(
         frame: &mut BytesMut,
         last_client_id: &mut StrBytes,

@@ -26,7 +26,7 @@ pub enum Lookup {
     Offsets,
     /// Reads a timestamp if the log is open.
     OpenLogs,
-    /// Also opens an idle log for a timestamp.
+    /// Reads a timestamp, and opens an idle log if necessary.
     AllLogs,
 }
 

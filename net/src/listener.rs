@@ -28,21 +28,22 @@ impl Listener {
         })
     }
 
-    /// Its clients must speak TLS.
+    /// Requires TLS from the listener's clients.
     pub fn with_tls(mut self, tls: TlsServer) -> Listener {
         self.tls = Some(tls);
         self.accepts_plaintext = false;
         self
     }
 
-    /// Its clients speak no TLS.
+    /// Accepts only plaintext clients.
     pub fn without_tls(mut self) -> Listener {
         self.tls = None;
         self.accepts_plaintext = true;
         self
     }
 
-    /// Its clients may speak TLS. The first byte shows whether they do.
+    /// Offers TLS to the listener's clients. The first byte of a connection shows whether its client uses
+    /// TLS.
     pub fn with_optional_tls(mut self, tls: TlsServer) -> Listener {
         self.tls = Some(tls);
         self

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use types::ProducerId;
 use uuid::Uuid;
 
-/// So many partitions fit into a question.
+/// The most partitions in one question.
 pub const PARTITIONS_MAX: usize = 2_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,7 +19,8 @@ pub struct Search {
 /// Topic ids and partition indexes.
 pub type Partitions = Vec<(Uuid, i32)>;
 
-/// What logs show about a transaction. The evidence of several partitions is the greatest of theirs.
+/// The evidence in the logs about a transaction. The evidence of several partitions is the greatest of
+/// theirs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Evidence {

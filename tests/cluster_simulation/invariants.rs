@@ -98,7 +98,7 @@ pub const PROMOTION: &str = "a promotion loses nothing";
 pub const MIRROR_KEEPS: &str = "a mirror never deletes because its source is missing or has changed";
 /// After a failover no transaction of the source is open, and no group's offset is beyond the end.
 pub const FAILOVER: &str = "consumers continue after a failover";
-/// They have the same last value of each key, and the same ACLs, quotas, configs and group offsets.
+/// Both clusters have the same last value of each key, and the same ACLs, quotas, configs and group offsets.
 pub const FAILBACK: &str = "both clusters are equal after a failback";
 /// Consumers ignore a leader whose epoch is below that of a batch which they have read.
 pub const EPOCH_LEAD: &str = "a mirror's leader epoch is above those of its batches";

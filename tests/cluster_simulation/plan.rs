@@ -28,7 +28,7 @@ pub struct Plan {
     /// `ringlog.store.lease.ms`.
     pub store_lease: Duration,
     pub brokers: usize,
-    /// So many of the last brokers are absent at first.
+    /// Number of brokers that are absent at first. They are the last ones.
     pub spare_brokers: usize,
     /// The brokers take the racks in turn. 0: they have none.
     pub racks: usize,

@@ -162,7 +162,8 @@ fn of_balance() -> Hunt {
     hunt
 }
 
-/// Its first seed must find its bugs. It is no schedule of the gate, because a move or a repair that never ends takes long to show.
+/// A hunt whose first seed must find `bugs`. The gate does not run this schedule, because a move or a repair
+/// that never ends takes long to show.
 fn long_schedule<S: Scenario>(bugs: &[broker::Bug]) -> Hunt {
     let mut hunt = Hunt::of::<S>(&[bugs], &[]);
     hunt.run = |bugs, _| seeds::hunt::<Simulated<S>>(bugs, 1);

@@ -244,7 +244,8 @@ impl TransactionalProducer {
         .await
     }
 
-    /// Its coordinator has decided the transaction. So the group's offset must follow, as soon as it is stable.
+    /// Checks that the group's offset, once stable, matches the outcome that the transaction's coordinator
+    /// has decided.
     async fn check_offset(&self, number: u64, is_committed: bool) {
         let found = loop {
             match groups::committed_offset(&self.access, GROUP, 0, true).await {

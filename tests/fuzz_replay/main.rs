@@ -13,7 +13,7 @@ use ringlog_fuzz::targets::{self, Target};
 
 use crate::mutation::Mutations;
 
-/// The same limit as libFuzzer's `-malloc_limit_mb` in the soak.
+/// The largest allocation allowed. It equals libFuzzer's `-malloc_limit_mb` in the soak.
 const ALLOCATION_BYTES_MAX: usize = 64 << 20;
 
 /// Without this test, a parser could panic again on an input that was mended once, or on a new API.

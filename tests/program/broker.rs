@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use crate::commands::ringlog;
 use crate::waiting::within_deadline;
 
-/// These save disk space and time.
+/// Broker settings that save disk space and time.
 const SETTINGS: [&str; 3] = [
     "ringlog.journal.file.bytes=4194304",
     "offsets.topic.num.partitions=2",

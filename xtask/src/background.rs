@@ -36,7 +36,7 @@ impl Background {
     }
 }
 
-/// The same command with the lowest priority.
+/// A copy of `command` that runs with the lowest priority.
 fn yielding(command: &Command) -> Command {
     shell::wrapped(&["nice", "-n", "19"], command)
 }

@@ -36,7 +36,7 @@ mod tests {
 
     use super::*;
 
-    /// Otherwise a broker of `compare` finds its port in use, and the table lacks a round.
+    /// Breaks in production: a broker of `compare` finds its port in use, and the table lacks a round.
     #[test]
     fn ports_are_distinct_and_not_ephemeral() {
         let ports: BTreeSet<u16> = (0..20).map(|_| free_port().expect("a free port")).collect();

@@ -47,7 +47,7 @@ pub fn program(name: impl AsRef<OsStr>) -> Command {
     command
 }
 
-/// The same command behind another program that starts it, such as `nice`.
+/// A copy of `command` that another program starts, such as `nice`.
 pub fn wrapped(wrapper: &[&str], command: &Command) -> Command {
     let mut outer = program(wrapper[0]);
     outer

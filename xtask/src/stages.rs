@@ -58,7 +58,7 @@ impl Stages {
 mod tests {
     use super::*;
 
-    /// Otherwise a green last stage would make a run pass.
+    /// Breaks in production: a green last stage would make a run pass.
     #[test]
     fn a_failed_stage_fails_the_run_and_the_next_one_still_runs() {
         let mut stages = Stages::default();

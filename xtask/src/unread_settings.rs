@@ -112,7 +112,7 @@ fn structs<'a>(file: &[&'a str]) -> Vec<(&'a str, Vec<&'a str>)> {
 
 struct TypedName<'a> {
     word: &'a str,
-    /// Also visible in other files.
+    /// Whether the name is visible in other files.
     is_public: bool,
 }
 
@@ -266,7 +266,7 @@ mod tests {
         unread(&[VIEW.to_owned()], &[reader.to_owned()])
     }
 
-    /// Otherwise an operator could set a documented limit that has no effect.
+    /// Breaks in production: an operator could set a documented limit that has no effect.
     #[test]
     fn unread_fields_are_reported() {
         let reader = "pub struct Node { pub config: Arc<BrokerConfig> }

@@ -44,7 +44,7 @@ const READS_AHEAD: usize = 4;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Reader {
     Unknown,
-    /// It has requested bytes that were read ahead.
+    /// The reader has requested bytes that were read ahead.
     Sequential,
 }
 

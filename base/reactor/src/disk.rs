@@ -257,7 +257,7 @@ pub fn are_on_different_devices(one: &Path, other: &Path) -> bool {
 /// The file system of a path, as `df` shows it. Blocks that are reserved for root are neither used nor available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Usage {
-    /// It is the same for all paths of one file system.
+    /// The id of the file system, equal for all its paths.
     pub device: u64,
     pub used_bytes: u64,
     pub available_bytes: u64,

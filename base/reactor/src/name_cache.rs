@@ -16,7 +16,7 @@ pub(crate) struct NameCache(Arc<Mutex<BTreeMap<String, Name>>>);
 /// The result of a successful lookup.
 #[derive(Clone)]
 pub(crate) struct Resolved {
-    /// Their port is 0. An `IpAddr` would lose the scope of a link-local address.
+    /// The host's addresses, with port 0. An `IpAddr` would lose the scope of a link-local address.
     addresses: Vec<SocketAddr>,
     pub(crate) asked_at: Instant,
 }

@@ -46,7 +46,7 @@ impl Opened {
         })
     }
 
-    /// The same file for reading with O_DIRECT, opened on first use. `None` if that is not possible.
+    /// A descriptor that reads this file with O_DIRECT, opened on first use. `None` if that is not possible.
     pub(crate) fn direct_file(&self) -> Option<DirectFile> {
         let opened = match self.direct_file.get() {
             Some(opened) => opened,

@@ -13,10 +13,10 @@ use crate::sys;
 /// The event that makes a direct write to written blocks durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DurableBy {
-    /// Its own sync.
+    /// Only the write's own sync makes it durable.
     OwnSync,
-    /// Also any synced write to the same file system that begins after it has ended. The device has no way to store one write
-    /// alone (FUA), so each synced write empties its whole cache.
+    /// The write's own sync, or any synced write to the same file system that begins after it has ended. The
+    /// device has no way to store one write alone (FUA), so each synced write empties its whole cache.
     AnyFlush,
 }
 

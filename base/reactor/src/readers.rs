@@ -13,7 +13,7 @@ pub(crate) struct Readers {
     front: AtomicU64,
     /// The first reader has company until it reaches this position.
     followed_until: AtomicU64,
-    /// Others will need the bytes from here on. `u64::MAX`: none.
+    /// Other readers will need the bytes from here on. `u64::MAX`: none.
     shared_from: AtomicU64,
 }
 

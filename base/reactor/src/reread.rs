@@ -32,7 +32,7 @@ pub(crate) struct Reread {
 struct Ranges {
     /// The end of the last read in each section. Sequential reads of one section count as one read.
     known: HashMap<Range, u64>,
-    /// The same ranges, the oldest first.
+    /// The keys of `known`, the oldest first.
     order: VecDeque<Range>,
 }
 

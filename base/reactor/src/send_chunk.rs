@@ -81,13 +81,13 @@ pub(crate) struct Outgoing {
 /// The source of the next bytes, if the first piece is a slice of a file.
 enum Front {
     Unknown,
-    /// They are in the page cache, up to this offset of the file.
+    /// The bytes are in the page cache, up to this offset of the file.
     Cached {
         until: u64,
     },
-    /// They counted as cached, but reading them would wait for the disk.
+    /// The bytes counted as cached, but reading them would wait for the disk.
     Loading,
-    /// They were not in the cache and have been read. Never empty.
+    /// The bytes were not in the cache and have been read. Never empty.
     Read(Chunk),
 }
 

@@ -18,7 +18,7 @@ const MIB: usize = 1 << 20;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Refused {
     Cachestat,
-    /// Also `preadv2` with `RWF_NOWAIT`.
+    /// `cachestat`, and `preadv2` with `RWF_NOWAIT`.
     ReadsWithoutWaiting,
 }
 

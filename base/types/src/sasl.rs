@@ -26,7 +26,7 @@ pub struct SaslCredentials {
     pub mechanism: SaslMechanism,
     /// Empty for [`SaslMechanism::OAuthBearer`]: the token names the user.
     pub user: String,
-    /// Or the token.
+    /// The password, or the token.
     pub password: String,
     /// The user is the id of a delegation token, and the password its HMAC.
     pub is_token: bool,

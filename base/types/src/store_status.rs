@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 pub enum StoreAction {
     /// Asks each broker which store it uses.
     Status,
-    /// Also lets each broker try its next store, and lists the obstacles to a move.
+    /// Reports the status, lets each broker try its next store, and lists the obstacles to a move.
     DryRun,
-    /// Also ends the metadata log in its store, if there is no obstacle.
+    /// Does a dry run, and then ends the metadata log in its store, if there is no obstacle.
     Move,
 }
 
@@ -35,9 +35,9 @@ pub struct BrokerStore {
     pub is_fenced: bool,
     /// The kind of store that it uses. `None`: it has not answered.
     pub store: Option<String>,
-    /// Its `ringlog.store.next`, unless it has moved there.
+    /// The broker's `ringlog.store.next`, unless it has moved there.
     pub next: Option<String>,
-    /// Its `ringlog.store` still names the previous store.
+    /// The broker's `ringlog.store` still names the previous store.
     pub has_old_setting: bool,
 }
 

@@ -267,7 +267,8 @@ mod tests {
         }
     }
 
-    /// Otherwise Kafka's clients would reject a response that names a broker with a very long rack.
+    /// Breaks in production: Kafka's clients would reject a response that names a broker with a very long
+    /// rack.
     #[test]
     fn a_tagged_text_is_cut_in_a_message_but_not_in_a_record() {
         let long = "x".repeat(40_000);

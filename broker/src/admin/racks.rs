@@ -9,7 +9,7 @@ use metadata::image::{ClusterImage, ConfigResource};
 use node::metrics::Snapshot;
 use shard::{Shard, topic_config};
 
-/// What the loss of one rack would stop.
+/// Counts the partitions that the loss of one rack would stop, and its voters if the quorum needs them.
 #[derive(Debug, PartialEq, Eq)]
 struct Risk {
     rack: String,
@@ -51,7 +51,7 @@ fn rack_loss(image: &ClusterImage) -> Option<RackLoss<'_>> {
     RackLoss::among(brokers.filter_map(|broker| Some((broker.id.0, broker.rack.as_deref()?))))
 }
 
-/// One for each rack.
+/// The risk of each rack.
 fn risks(image: &ClusterImage, view: &ConfigView<'_>, voters: &[i32]) -> Vec<Risk> {
     let Some(loss) = rack_loss(image) else {
         return Vec::new();

@@ -37,7 +37,7 @@ pub struct OpenListeners {
     settings: ClientListeners,
     /// The configuration that they have.
     overrides: Overrides,
-    /// Those that could not be opened or changed, and why.
+    /// The listeners that could not be opened or changed, each with the reason.
     failures: BTreeMap<String, String>,
     /// A listener was closed, because changes that cannot be made demand another security than `settings` has.
     lacks_security: bool,

@@ -57,7 +57,7 @@ pub struct Status {
     pub running: Vec<StepStatus>,
     /// The steps that wait for their turn.
     pub planned: Steps,
-    /// What the mode `on` would do now, without its delays. Only if the request asked for it.
+    /// The steps that the mode `on` would take now, without its delays. Only if the request asked for it.
     pub preview: Option<Steps>,
     pub decommissions: Vec<DecommissionStatus>,
     /// At most one for each goal, cause and broker.
@@ -83,7 +83,7 @@ pub struct StepStatus {
     pub topic: String,
     pub partition: i32,
     pub goal: BalanceGoal,
-    /// Such as "broker 4 is down". It names no topic.
+    /// The reason for the step, such as "broker 4 is down". It names no topic.
     pub reason: String,
     pub from: Vec<i32>,
     pub to: Vec<i32>,

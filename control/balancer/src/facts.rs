@@ -78,11 +78,11 @@ pub struct BrokerFacts {
     pub is_stopping: bool,
     /// `ringlog.demoted.brokers` lists it.
     pub is_demoted: bool,
-    /// Its version has the balancer.
+    /// The broker's version has the balancer.
     pub knows_balancer: bool,
-    /// Its online log directories.
+    /// The broker's online log directories.
     pub directories: Vec<DirectoryId>,
-    /// Those that `cordoned.log.dirs` names.
+    /// The log directories that `cordoned.log.dirs` names.
     pub cordoned: Vec<DirectoryId>,
 }
 

@@ -77,9 +77,10 @@ pub enum RebalanceKind {
 /// A rebalance aims at half the tolerance, so that noise does not carry its result out of the tolerance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RebalancePhase {
-    /// It begins at twice the tolerance.
+    /// No rebalance runs. One begins at twice the tolerance.
     Idle,
-    /// Its last plan has started completely. It continues beyond the tolerance.
+    /// All steps of the last plan have started. The rebalance continues while the imbalance exceeds the
+    /// tolerance.
     Begun,
     /// Steps of its last plan have not started. It continues to its aim.
     Interrupted,

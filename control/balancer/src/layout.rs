@@ -23,7 +23,7 @@ pub struct Broker {
     pub id: i32,
     pub rack: Option<String>,
     pub availability: Availability,
-    /// It leads only the partitions that no other replica can lead.
+    /// A demoted broker leads only the partitions that no other replica can lead.
     pub is_demoted: bool,
     /// 0 if it is unknown. The broker then counts as an average one.
     pub shard_count: usize,
@@ -41,13 +41,13 @@ pub enum Availability {
     Lagging,
     /// A move to it was cancelled recently.
     InCooldown,
-    /// It has not reported its disks recently.
+    /// The broker has not reported its disks recently.
     Silent,
-    /// It is fenced or stopping.
+    /// The broker is fenced or stopping.
     Down,
     /// None of its log directories takes new replicas.
     Cordoned,
-    /// It has been down for so long that nothing waits for it.
+    /// The broker has been down for so long that nothing waits for it.
     Dead,
 }
 
@@ -90,7 +90,7 @@ pub struct Directory {
     /// The position in [`Broker::file_systems`]. `None`: the directory is offline.
     pub file_system: Option<usize>,
     pub is_cordoned: bool,
-    /// It must lose all replicas.
+    /// The directory must lose all replicas.
     pub is_drained: bool,
 }
 
@@ -138,12 +138,13 @@ impl Partition {
 /// Whether the plan may move a partition.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Mobility {
-    /// Its replicas may move to balance the cluster.
+    /// The partition's replicas may move to balance the cluster.
     #[default]
     Any,
     /// Not all replicas are in sync, so it moves only to leave a broker or a full disk, or for another replication factor.
     IfNeeded,
-    /// It must not move, because it was not selected or is already being reassigned. It still counts as load.
+    /// The partition must not move, because it was not selected or is already being reassigned. It still
+    /// counts as load.
     Fixed,
 }
 
@@ -152,7 +153,8 @@ pub enum Mobility {
 pub enum Cooldown {
     #[default]
     None,
-    /// These brokers have moved it between their log directories. It is copied for rebalancing only inside other brokers.
+    /// The listed brokers have moved the partition between their log directories. It is copied for
+    /// rebalancing only inside other brokers.
     InBrokers(Vec<i32>),
     /// The balancer has moved it, so it is not copied for rebalancing.
     Moved,

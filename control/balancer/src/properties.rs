@@ -31,7 +31,7 @@ enum Kind {
     ChangeController,
 }
 
-/// What happens, the seed of its details, and the seconds until the next event.
+/// The kind of an event, the seed of its details, and the seconds until the next event.
 type Event = (Kind, u64, u64);
 
 fn story() -> impl Strategy<Value = (u64, Vec<Event>)> {

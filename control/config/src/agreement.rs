@@ -14,7 +14,8 @@ use super::remote_store::REMOTE_URL;
 use super::table;
 use super::value::Value;
 
-/// Of several names for one setting, such as `log.retention.hours`, this has the one that can change at runtime.
+/// Settings that must be equal on all brokers. If a setting has several names, such as `log.retention.hours`,
+/// the list has the name that can change at runtime.
 const MUST_AGREE: &[&str] = &[
     // access
     "authorizer.class.name",

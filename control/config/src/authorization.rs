@@ -11,7 +11,7 @@ pub(super) const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authoriz
 /// The rules of the authorizer that do not come from access control entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Authorization {
-    /// They may do everything.
+    /// Principals that may do everything.
     pub super_users: Vec<Principal>,
     /// Resources without entries are open to everybody.
     pub is_open_without_entries: bool,

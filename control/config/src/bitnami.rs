@@ -48,7 +48,7 @@ enum Meaning<'a> {
     File(&'a str),
     /// A shell command that prints a setting.
     Command,
-    /// It is read elsewhere, or concerns only Bitnami's scripts.
+    /// The variable is read elsewhere, or concerns only Bitnami's scripts.
     Nothing,
 }
 

@@ -13,7 +13,7 @@ pub enum Bounds {
     /// Every value of the kind.
     Any,
     AtLeast(i64),
-    /// Both ends are allowed.
+    /// A range that includes both ends.
     Between(i64, i64),
     /// A range, or one value outside it.
     BetweenOr(i64, i64, i64),

@@ -131,7 +131,7 @@ impl fmt::Debug for FirstUser {
 pub enum CoreList {
     /// All cores that the process may use.
     Auto,
-    /// These cores, by their kernel numbers, ascending.
+    /// The listed cores, by their kernel numbers, ascending.
     Listed(Vec<usize>),
 }
 
@@ -151,7 +151,8 @@ pub struct RequestLimits {
     pub connection_idle_ms: Option<u64>,
     /// Memory per core for requests in progress; at least `request_max_bytes`.
     pub memory_bytes: u64,
-    /// Otherwise, a broker with little memory takes less.
+    /// Whether `ringlog.memory.request.bytes` is set. If not, a broker with little memory uses less than the
+    /// default.
     pub is_memory_set: bool,
     /// Unanswered requests of one connection.
     pub connection_inflight_count: u32,

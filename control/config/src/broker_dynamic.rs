@@ -24,7 +24,8 @@ pub struct BrokerDynamic {
     pub cleaner_backoff_ms: u64,
     /// Memory for one compaction's map of keys.
     pub cleaner_dedupe_buffer_bytes: u64,
-    /// Otherwise, a broker with little memory takes less.
+    /// Whether `log.cleaner.dedupe.buffer.size` is set. If not, a broker with little memory uses less than
+    /// the default.
     pub is_cleaner_dedupe_buffer_set: bool,
     /// Maximum fill level of that map.
     pub cleaner_load_factor: f64,

@@ -106,7 +106,7 @@ impl ClientListeners {
         })
     }
 
-    /// Those that other machines reach.
+    /// The listeners that other machines can reach.
     fn remote(&self) -> impl Iterator<Item = &Listener> {
         self.bound
             .iter()

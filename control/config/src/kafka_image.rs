@@ -33,7 +33,7 @@ pub fn mounted_properties(environment: &Environment) -> Option<PathBuf> {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct VariableNames {
     pub used: Vec<String>,
-    /// Those for Java, and those that Kubernetes adds.
+    /// Variables that configure Java, and variables that Kubernetes adds.
     pub ignored: Vec<String>,
 }
 

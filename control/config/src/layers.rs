@@ -42,7 +42,7 @@ impl<'a> Layers<'a> {
         self.layers.into_iter()
     }
 
-    /// The same layers with other overrides for `source`.
+    /// A copy of the layers in which `source` has `overrides`.
     pub(super) fn with(self, source: ConfigSource, overrides: &'a Overrides) -> Layers<'a> {
         let layers = self
             .layers

@@ -134,7 +134,7 @@ impl Property {
         self.parse_as(self.name, text)
     }
 
-    /// The same for a property that the operator has set as `name`, with a prefix.
+    /// Parses and checks a value that the operator has set under the prefixed name `name`.
     pub(super) fn parse_as(&self, name: &str, text: &str) -> Result<Value, ConfigError> {
         let invalid = |value, reason| self.invalid(name, value, reason);
         let value = Value::parse(self.kind, text).map_err(|reason| invalid(text.to_owned(), reason))?;

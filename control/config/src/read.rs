@@ -48,12 +48,12 @@ impl<'a> Reader<'a> {
         Reader::broker(self.layers.with(super::ConfigSource::StaticBroker, &NONE))
     }
 
-    /// The same properties as one listener has them.
+    /// A reader of the properties as they apply to one listener.
     pub(super) fn of_listener(&self, listener: &str) -> Reader<'a> {
         self.with_prefixes(vec![(Scope::Listener, scope::listener_prefix(listener))])
     }
 
-    /// The same properties as one SASL mechanism of a listener has them.
+    /// A reader of the properties as they apply to one SASL mechanism of a listener.
     pub(super) fn of_mechanism(&self, listener: &str, mechanism: &str) -> Reader<'a> {
         self.with_prefixes(vec![
             (Scope::Mechanism, scope::mechanism_prefix(listener, mechanism)),

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use thiserror::Error;
 
-/// It never contains a secret, so it may be shown.
+/// The location of the object storage. It never contains a secret, so it may be shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RemoteUrl {
     Bucket {

@@ -11,7 +11,8 @@ pub enum Scope {
     Broker,
     /// `listener.name.<listener>.` overrides the property for one listener.
     Listener,
-    /// The same, and `listener.name.<listener>.<mechanism>.` for one SASL mechanism of a listener.
+    /// `listener.name.<listener>.` overrides the property for one listener, and
+    /// `listener.name.<listener>.<mechanism>.` for one of its SASL mechanisms.
     Mechanism,
     /// The property has no effect without the prefix of a mechanism.
     OnlyMechanism,

@@ -33,7 +33,7 @@ impl fmt::Debug for Secret {
 pub enum KeyStore {
     /// In the configuration itself.
     Pem { key: Secret, chain: Secret },
-    /// Both in one file.
+    /// One PEM file with the key and the certificates.
     PemFile(PathBuf),
     /// JKS or PKCS12.
     Java { path: PathBuf, password: Secret },

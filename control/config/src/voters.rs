@@ -23,9 +23,9 @@ pub enum DirectoryUse {
     New,
     /// `kafka-storage format` has prepared it, and no broker has used it.
     Formatted,
-    /// It belongs to a quorum of ringlog.
+    /// The directory belongs to a quorum of ringlog.
     Quorum,
-    /// It belongs to a cluster with another store, or Kafka has used it.
+    /// The directory belongs to a cluster with another store, or Kafka has used it.
     OtherStore,
 }
 

@@ -14,7 +14,7 @@ impl MonotonicMs {
     }
 }
 
-/// Both clocks at the time of an event.
+/// The monotonic clock and the wall clock at the time of an event.
 #[derive(Copy, Clone, Debug, PartialEq, Eq, Default)]
 pub struct Now {
     pub monotonic: MonotonicMs,

@@ -17,7 +17,7 @@ pub const TAG: i32 = 10_300;
 /// The salt is sent at each authentication. Those of Kafka's tools have 26 bytes.
 pub const SALT_BYTES_MAX: usize = 1024;
 
-/// What happens to another credential of the same user and mechanism.
+/// How an import treats an existing credential of the same user and mechanism.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnConflict {
     Keep = 0,

@@ -290,7 +290,7 @@ pub struct FailoverReport {
     pub clamps: Vec<Clamp>,
     /// Entries beyond the limit of the report. The broker's log has all.
     pub unlisted_count: u32,
-    /// These had no leader that answered, so the offsets of their groups were not clamped.
+    /// Partitions without a leader that answered. The offsets of their groups were not clamped.
     pub offline: Vec<PartitionId>,
 }
 

@@ -48,7 +48,8 @@ pub struct PromotionSnapshot<'a> {
 pub struct Rounds {
     /// By topic: a round that has given it the source's configs and partitions.
     pub configs: BTreeMap<String, Instant>,
-    /// That round has found a topic of the source that the link selects, and that has no mirror.
+    /// The round that copied the configs has found a topic of the source that the link selects, and that has
+    /// no mirror.
     pub leaves_topics_behind: bool,
     /// With any result. An ACL that cannot be copied is a problem of the link, and loses no record.
     pub access: Option<Instant>,

@@ -32,7 +32,7 @@ pub struct Change {
     pub action: Action,
     /// With its context, as in `:.a:name`. `None` for the global config or mode.
     pub subject: Option<String>,
-    /// Such as `version=3 id=17` or `mode=IMPORT`. Never the text of a schema.
+    /// Details of the change, such as `version=3 id=17` or `mode=IMPORT`. Never the text of a schema.
     pub details: String,
 }
 

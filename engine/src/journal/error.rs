@@ -58,7 +58,7 @@ impl JournalError {
         }
     }
 
-    /// The same error as an `io::Error`. An error of the disk stays recognisable.
+    /// Converts the error to an `io::Error`. An error of the disk stays recognisable.
     pub(crate) fn to_io(&self) -> io::Error {
         match self {
             JournalError::Io { source, .. } => copy_of(source),

@@ -13,9 +13,9 @@ pub struct Owner {
     pub topic: String,
     /// State in which the last run left the log, from the checkpoint files.
     pub state: OpenState,
-    /// Its offsets may have gaps.
+    /// The log's offsets may have gaps.
     pub is_compacted: bool,
-    /// Its directory is missing and may come back. Until then its entries are set aside.
+    /// The partition's directory is missing and may come back. Until then its entries are set aside.
     pub is_away: bool,
 }
 

@@ -36,7 +36,7 @@ pub struct CacheBudget {
 pub(super) struct Usage {
     /// Memory with records.
     pub(super) used_bytes: u64,
-    /// That memory, and the free regions.
+    /// Memory with records, plus the free regions.
     pub(super) held_bytes: u64,
 }
 

@@ -18,7 +18,7 @@ pub(crate) struct ClosedSegments {
     segments: BTreeMap<Offset, Segment>,
     /// Sum of the sizes of `segments`.
     size_bytes: u64,
-    /// Only these segments may have open files. The most recently used one is last.
+    /// The only segments that may have open files. The most recently used one is last.
     recent: Vec<Offset>,
 }
 

@@ -321,9 +321,9 @@ const ROOM_RETRY: std::time::Duration = std::time::Duration::from_millis(100);
 /// Growth of a log after which its own sync writes recovery aids. Commits wait for that sync, so it writes them rarely.
 /// It must write some, because a log whose appends bypass the journal gets no checkpoint.
 const AIDED_BY_SYNC_BYTES: u64 = 16 << 20;
-/// The same for checkpoints. A start may have to read this much of a log below its recovery point, header by header,
-/// which takes some ms. With aids at every checkpoint, 1,000 logs took 40 % of the processor: the file system searched
-/// for inodes that were not freed recently.
+/// Growth of a log after which a checkpoint writes recovery aids. A start may have to read this much of a log
+/// below its recovery point, header by header, which takes some ms. With aids at every checkpoint, 1,000 logs
+/// took 40 % of the processor: the file system searched for inodes that were not freed recently.
 const AIDED_BY_CHECKPOINT_BYTES: u64 = 4 << 20;
 
 /// Syncs until everything requested is on the disk. It is a task of its own, so that a dropped waiter does not cancel

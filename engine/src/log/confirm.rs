@@ -34,7 +34,8 @@ impl State {
         }
     }
 
-    /// The same for an entry of the time index. Returns the relative offset at which the search begins.
+    /// Checks an entry of the active segment's time index against the batches. Returns the relative offset at
+    /// which the search begins.
     pub(crate) fn active_time_floor(&mut self, entry: Option<TimeEntry>) -> Result<Option<u32>, ScanError> {
         let Some(entry) = entry else { return Ok(None) };
         let base_offset = self.active.segment.base_offset;
@@ -74,8 +75,8 @@ impl Segment {
         }))
     }
 
-    /// The same for the last entry of a closed segment. The last batches must not be younger than the entry: an index
-    /// that lost its end looks complete.
+    /// Whether the batches confirm the last time index entry of a closed segment. The last batches must not
+    /// be younger than the entry: an index that lost its end looks complete.
     pub(crate) fn confirms_largest(
         &mut self,
         dir: &Path,

@@ -35,7 +35,7 @@ pub(crate) struct FlushState {
     batch_sequence: Option<u64>,
     /// Sequence of the write that holds the oldest append which no completed sync of the segments covers.
     oldest_sequence: Option<u64>,
-    /// The same for appends since the running sync began.
+    /// Sequence of the write that holds the oldest append since the running sync began.
     oldest_since_sync: Option<u64>,
     /// The journal's checkpoint has this log on its list.
     is_known_dirty: bool,
@@ -149,7 +149,8 @@ impl FlushState {
         !std::mem::replace(&mut self.is_known_dirty, true)
     }
 
-    /// The same for a receipt that covers all appends below `end_offset`.
+    /// Notes a receipt in the journal that covers all appends below `end_offset`. Returns whether the journal
+    /// must add this log to its list.
     pub(crate) fn note_receipt(&mut self, sequence: u64, end_offset: Offset) -> bool {
         self.receipted = (end_offset, sequence);
         self.note_entry(sequence)
@@ -192,7 +193,7 @@ impl FlushState {
         self.sequence = before.sequence;
     }
 
-    /// It is unknown how much of the files is left, so the next open checks all of them.
+    /// Makes the next open check all files, because it is unknown how much of them is left.
     pub(crate) fn distrust_files(&mut self) {
         self.recovery_point = Offset::ZERO;
     }

@@ -172,7 +172,7 @@ impl Log {
         self.read_within(ReadFrom::Disk, from, max_bytes, below, at_least_one)
     }
 
-    /// The same for a thread that must not wait for the disk.
+    /// Like [`Log::read`], but `read_from` can forbid waiting for the disk.
     ///
     /// # Errors
     /// [`ReadError::Absent`] if a header or an index entry is not in the page cache: fetch it, then read again.
@@ -316,7 +316,8 @@ impl Log {
         Ok(log_start)
     }
 
-    /// The same for a follower whose leader starts there. That is mostly the work of retention, so reuse goes on.
+    /// Moves the log start of a follower to its leader's, `offset`. Retention is the usual cause, so segment
+    /// reuse continues.
     pub fn follow_log_start(&self, offset: Offset) -> Result<Offset, DeleteRecordsError> {
         let mut state = self.inner.state.borrow_mut();
         state.check_online()?;

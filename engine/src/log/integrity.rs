@@ -147,7 +147,8 @@ impl Log {
         self.inner.state.borrow().expects_no_gaps()
     }
 
-    /// The other replicas have the same gaps, so compaction has left them before the topic's policy changed.
+    /// Stops treating gaps in the offsets as damage. Call it if the other replicas have the same gaps:
+    /// compaction left them before the topic's policy changed.
     pub fn accept_gaps(&self) {
         self.inner.state.borrow_mut().accept_gaps();
     }

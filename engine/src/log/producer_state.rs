@@ -70,7 +70,8 @@ pub struct ProducerEntry {
     /// Oldest first. Only the first `batch_count` are valid.
     batches: [WrittenBatch; BATCHES_KEPT],
     batch_count: u8,
-    /// So many sequences before `batches` are known to be in the log, without a gap. Snapshots lack this number.
+    /// Number of sequences before `batches` that are known to be in the log, without a gap. Snapshots lack
+    /// this number.
     earlier_sequences: i32,
 }
 
@@ -509,7 +510,8 @@ impl ProducerStates {
         });
     }
 
-    /// Also frees the memory of the removed producers. The table keeps room for as many again as remain.
+    /// Removes the producers that `is_kept` rejects, and frees their memory. The table keeps room for as many
+    /// again as remain.
     fn retain(&mut self, is_kept: impl FnMut(&ProducerId, &mut ProducerEntry) -> bool) {
         self.producers.retain(is_kept);
         self.producers.shrink_to(2 * self.producers.len());

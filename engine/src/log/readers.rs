@@ -53,7 +53,8 @@ impl ReaderId {
         }
     }
 
-    /// The same for a reader that is not expected back: a follower, which a reassignment may have removed, or a tool.
+    /// The id of a reader that is not expected back: a follower, which a reassignment may have removed, or a
+    /// tool.
     pub fn transient(presence: &Arc<()>) -> ReaderId {
         ReaderId {
             is_transient: true,
@@ -73,13 +74,13 @@ impl ReaderId {
 /// Why written records stay in memory. At the limit of the cache, the last variant loses its records first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Claim {
-    /// They are among the newest of the shard, which stay for readers that arrive.
+    /// The records are among the newest of the shard, which stay for readers that arrive.
     Newest,
     /// A reader gets them with its next read.
     Next,
     /// A reader gets them after older records that only the files have.
     Later,
-    /// They are the backlog of a consumer that is absent, or has returned and is still far behind.
+    /// The records are the backlog of a consumer that is absent, or has returned and is still far behind.
     Backlog,
 }
 
@@ -111,13 +112,14 @@ struct Reader {
     read: Range<Offset>,
     first_seen: Instant,
     last_seen: Instant,
-    /// It has waited at the end of the log, or has advanced.
+    /// The reader has waited at the end of the log, or has advanced.
     is_following: bool,
     /// A consumer that has read up to the records in memory.
     has_caught_up: bool,
     /// When and where its first read began, while it may turn out to be the successor of another reader.
     arrival: Option<(Instant, Offset)>,
-    /// It was here at least [`COMMIT_DELAY_MAX`] before its last read, or began here.
+    /// The offset at which the reader was at least [`COMMIT_DELAY_MAX`] before its last read, or at which it
+    /// began.
     committed_from: Offset,
     /// The next `committed_from`, and when the reader was there.
     passed: (Instant, Offset),

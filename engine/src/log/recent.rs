@@ -18,7 +18,7 @@ use super::state::State;
 #[derive(Debug, Default)]
 pub(crate) struct Cached {
     share: Option<CacheShare>,
-    /// Those that the cache does not know of yet.
+    /// Cached records that have not been reported to the record cache yet.
     unreported: Kept,
 }
 

@@ -110,7 +110,7 @@ pub(crate) struct CacheShare {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Kept {
     pub(crate) bytes: u64,
-    /// Their memory outside of the arena.
+    /// Memory of the records outside of the arena.
     pub(crate) heap_bytes: u64,
 }
 

@@ -48,11 +48,11 @@ pub(crate) struct Expired {
 /// Why a segment is removed.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Removal {
-    /// It exceeds `retention.bytes` or `retention.ms`.
+    /// The segment exceeds `retention.bytes` or `retention.ms`.
     Expired,
-    /// It exceeds a local limit, and the bucket has its records. They stay in the log.
+    /// The segment exceeds a local limit, and the bucket has its records. They stay in the log.
     Uploaded,
-    /// It is only before the log start.
+    /// The segment exceeds no limit, but lies before the log start.
     BeforeStart,
 }
 

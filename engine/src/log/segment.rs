@@ -36,7 +36,7 @@ pub(crate) struct Segment {
     /// `None` until the transaction index has matched its checksums.
     pub(super) transaction_summary: RefCell<Option<TransactionSummary>>,
     file: Option<File>,
-    /// The same file, open for direct writes. The inner `None`: it could not be opened.
+    /// The segment's file, open for direct writes. The inner `None`: it could not be opened.
     direct: Option<Option<DirectFile>>,
     /// Bytes from this position on may still change. `u64::MAX`: none.
     final_bytes: u64,

@@ -13,8 +13,8 @@ pub(crate) struct LargestTimestamp {
     pub(crate) offset: Offset,
 }
 
-/// Both indexes in memory, with the state needed to extend them. Append, recovery and compaction share this code, so
-/// that a rebuilt index equals the lost one.
+/// A segment's offset index and time index in memory, with the state needed to extend them. Append, recovery
+/// and compaction share this code, so that a rebuilt index equals the lost one.
 #[derive(Clone, Debug)]
 pub(crate) struct SegmentIndex {
     base_offset: Offset,

@@ -68,7 +68,7 @@ impl FileSlice {
 
 #[derive(Clone, Debug)]
 struct SliceCheck {
-    /// Its positions begin at the next batch.
+    /// The part of the slice that begins at the next batch.
     slice: FileSlice,
     /// The offset after the previous batch.
     expected: Offset,

@@ -7,11 +7,12 @@ use types::Offset;
 /// The newest snapshot of a checkpoint may not be on the disk yet, so the one before it stays.
 const AIDS_MAX: usize = 2;
 
-/// Their offsets.
+/// The offsets of a log's producer snapshots.
 #[derive(Debug)]
 pub(crate) struct Snapshots {
     all: BTreeSet<Offset>,
-    /// Those that syncs wrote as recovery aids, in addition to those of segments. The newest is the last.
+    /// Snapshots that syncs wrote as recovery aids, in addition to the snapshots of segments. The newest is
+    /// the last.
     aids: Vec<Offset>,
 }
 

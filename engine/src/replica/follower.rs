@@ -144,8 +144,8 @@ pub struct Diverging {
 pub enum Refusal {
     OffsetOutOfRange,
     OffsetMovedToTieredStorage,
-    /// That broker is not the leader, or not in this epoch. New metadata for that broker or for this one will resolve
-    /// it.
+    /// The broker that was asked is not the leader, or not in this epoch. New metadata on either broker
+    /// resolves this.
     NotLeader,
     Other,
 }

@@ -39,7 +39,7 @@ impl Growth {
         }
     }
 
-    /// So many bytes were copied. Returns the part that the throttle must not charge.
+    /// Counts `bytes` as copied. Returns the part that the throttle must not charge.
     pub fn take(&mut self, bytes: u64) -> u64 {
         let free_bytes = bytes.min(self.pending_bytes);
         self.pending_bytes -= free_bytes;

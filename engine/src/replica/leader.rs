@@ -36,7 +36,7 @@ pub struct Replica {
     pub broker_epoch: Option<BrokerEpoch>,
     /// Neither fenced nor shutting down.
     pub is_active: bool,
-    /// It would delay the producers, so it joins the ISR only if that is too small without it.
+    /// The replica would delay the producers, so it joins the ISR only if the ISR is too small without it.
     pub is_impaired: bool,
 }
 

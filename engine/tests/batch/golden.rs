@@ -28,7 +28,7 @@ pub const BY_CODEC: [(Codec, &[u8]); 9] = [
     (Codec::Zstd, golden!("zstd-large")),
 ];
 
-/// The same records as the Java program's `fill`.
+/// The records that the Java program's `fill` writes.
 fn filled(count: usize, repeat: usize) -> Vec<OwnedRecord> {
     let record = |i: usize| {
         let header_count = i % 4;

@@ -118,7 +118,7 @@ pub fn refusal(bytes: &[u8], limits: &Limits) -> BatchError {
     validate(bytes, limits).expect_err("the batch should be refused")
 }
 
-/// The same cases in every run. The soak chooses others with `PROPTEST_RNG_SEED`.
+/// Makes proptest generate the same cases in every run. The soak chooses others with `PROPTEST_RNG_SEED`.
 pub fn repeatable_cases() -> proptest::test_runner::Config {
     proptest::test_runner::Config {
         cases: 64,

@@ -111,7 +111,7 @@ impl Busy {
         settle().await;
     }
 
-    /// The same, when the active segment is the reused one, with two batches.
+    /// A log whose active segment reuses a deleted one, and has two batches.
     pub async fn reusing() -> Busy {
         let busy = Busy::new(forgery()).await;
         busy.retain().await;

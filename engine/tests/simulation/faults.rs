@@ -166,7 +166,7 @@ pub fn reuse_segments(world: &mut World, chance: &mut Chance) {
     world.is_reusing = true;
 }
 
-/// The same rules, for a log that deletes as much as it writes.
+/// Adapts `config` for a log that deletes as much as it writes.
 pub fn reusing_log(config: LogConfig, chance: &mut Chance) -> LogConfig {
     LogConfig {
         segment_bytes: chance.pick(&[5_000, 9_000, 13_000]),

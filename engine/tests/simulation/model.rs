@@ -112,7 +112,7 @@ pub struct LogModel {
     pub config: Rc<LogConfig>,
     /// Open transactions hold compaction up: some logs have none.
     pub has_transactions: bool,
-    /// Its directory was made and synced.
+    /// The partition's directory was made and synced.
     pub exists: bool,
     /// In order; what was appended and, as far as known, not lost.
     pub entries: Vec<Entry>,
@@ -147,7 +147,7 @@ pub struct LogModel {
     pub loaded_to: Offset,
     /// Offset of the newest producer snapshot at the last start or cut.
     pub loaded_snapshot: Offset,
-    /// It is being cut: nothing else happens to it.
+    /// The log is being truncated, and nothing else happens to it.
     pub is_frozen: bool,
     /// How often it was cut.
     pub cuts: u32,
@@ -396,7 +396,7 @@ pub struct Dump {
 }
 
 impl Dump {
-    /// The same log, perhaps with more behind its end.
+    /// Whether this dump shows the log of `other`, perhaps with more batches at its end.
     pub fn continues(&self, other: &Dump) -> bool {
         let is_same = || {
             self.start == other.start

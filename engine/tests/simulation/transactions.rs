@@ -10,11 +10,11 @@ use crate::model::Entry;
 /// The role of a batch in a transaction.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// Its records count as soon as they are there.
+    /// The batch's records count as soon as they are there.
     Plain,
-    /// Its records count if its transaction is committed.
+    /// The batch's records count if its transaction is committed.
     Transactional,
-    /// It ends its producer's transaction, if one is open.
+    /// The batch ends its producer's transaction, if one is open.
     Marker(ControlRecordType),
 }
 
@@ -108,7 +108,8 @@ impl Transactions {
         open.chain(ended.map(|ended| ended.first)).min()
     }
 
-    /// The same for a log that was loaded from `loaded_from` on, and knows nothing of the batches before.
+    /// The first unstable offset for a log that was loaded from `loaded_from` on, and knows nothing of the
+    /// batches before.
     pub fn first_unstable_since(&self, marker_from: Offset, loaded_from: Offset) -> Option<Offset> {
         let open = self.open.values().map(|open| open.first);
         let ended = self.ended.iter().filter(|ended| ended.marker >= marker_from);

@@ -136,7 +136,7 @@ pub fn append(boot: &Boot, number: usize, log: &Log, sender: Sender) -> Option<P
     })
 }
 
-/// The same of any batch.
+/// Appends the batch that `draft` makes. Returns what to commit, if the log has accepted the batch.
 pub fn send(
     boot: &Boot,
     number: usize,

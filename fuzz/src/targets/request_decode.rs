@@ -76,7 +76,8 @@ impl WithRequest for IsDecoded {
     }
 }
 
-/// Both decoders get every body, so a seed for one key also serves the other.
+/// Decodes the body as each kind of registry request. Both decoders get every body, so a seed for one key
+/// also serves the other.
 fn decode_for_registry(body: &[u8]) {
     if let Some(request) = RestRequest::decode(body) {
         let user = request.forwarded.and_then(|client| client.user());

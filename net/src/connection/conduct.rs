@@ -13,15 +13,15 @@ pub enum Order {
 /// How long a request may take, and whether it ends with its connection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Wait {
-    /// It runs to its end, even if the client closes the connection.
+    /// The request runs to its end, even if the client closes the connection.
     #[default]
     Short,
-    /// It waits as long as the client wants, and changes nothing. So it ends with the connection. Otherwise the
-    /// requests of clients that have gone would pile up.
+    /// The request waits as long as the client wants, and changes nothing. So it ends with the connection.
+    /// Otherwise the requests of clients that have gone would pile up.
     ForData,
-    /// It waits for other clients, which need it to run to its end. But the connection closes without it. Otherwise
-    /// each client that joins a group and goes away would hold a descriptor until the rebalance is over, perhaps for
-    /// weeks.
+    /// The request waits for other clients, which need it to run to its end. But the connection closes
+    /// without it. Otherwise each client that joins a group and goes away would hold a descriptor until the
+    /// rebalance is over, perhaps for weeks.
     ForOthers,
 }
 

@@ -48,7 +48,8 @@ pub trait Service: 'static {
 
 /// The most bytes of a long request that are received, and then accounted, at once.
 const RECEIVE_BYTES: usize = 256 * 1024;
-/// The same while memory is short: a connection keeps these bytes while it waits for their room.
+/// The most bytes of a long request that are received at once while memory is short: a connection keeps these
+/// bytes while it waits for their room.
 const RATIONED_RECEIVE_BYTES: usize = 64 * 1024;
 /// Room that a long request gets at once.
 const ROOM_BYTES: usize = 1024 * 1024;
@@ -85,7 +86,7 @@ pub(super) struct Connection<S: Service> {
     /// Wakes the receiving task: there is room again, or the connection ends.
     changed: Notify,
     closed: RefCell<Option<CloseReason>>,
-    /// Such requests run alone, so the list is short.
+    /// Handlers that may wait for long. Their requests run alone, so the list is short.
     waiting: RefCell<Vec<Waiting>>,
 }
 
@@ -569,7 +570,8 @@ enum Receive {
     Length,
     /// Straight into the buffer, without a copy from the kernel's ring.
     Exactly(usize),
-    /// The same in small steps, and without room for the bytes that are only announced.
+    /// This many bytes, straight into the buffer but in small steps, and without room for the bytes that are
+    /// only announced.
     Rationed(usize),
 }
 

@@ -14,9 +14,9 @@ const SHARE: usize = 8;
 pub(super) struct Holder {
     /// Memory for requests that its end would free.
     pub(super) request_bytes: usize,
-    /// The same for answers and decoded entries.
+    /// Memory for answers and decoded entries that closing the connection would free.
     pub(super) work_bytes: usize,
-    /// It has completed no request and no answer for a while.
+    /// The connection has completed no request and no answer for a while.
     pub(super) is_still: bool,
     /// The broker works on its requests, or delays them.
     pub(super) waits_for_broker: bool,

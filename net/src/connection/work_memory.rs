@@ -13,7 +13,7 @@ use super::Order;
 
 /// Pipelined requests may use one part in so many. A guess.
 const PIPELINED_SHARE: usize = 4;
-/// The same for requests that wait for data.
+/// Requests that wait for data may use the memory divided by this number.
 const IDLE_SHARE: usize = 4;
 /// A request that keeps no more than this may always wait for data. It counts as a part of its connection.
 pub const UNCOUNTED_IDLE_BYTES_MAX: usize = 4096;

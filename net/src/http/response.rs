@@ -33,11 +33,11 @@ pub(super) struct ResponseReader {
 #[derive(Clone, Copy)]
 enum Stage {
     Head,
-    /// So many bytes, and then nothing.
+    /// A body of this many bytes, which ends the response.
     Body(u64),
     /// The size of a chunk.
     Size,
-    /// So many bytes of a chunk, and then a line end.
+    /// This many bytes of a chunk, and then a line end.
     Chunk(u64),
     /// All that comes before the server closes the connection.
     Rest,

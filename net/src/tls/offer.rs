@@ -25,7 +25,7 @@ pub enum OfferError {
 
 static VERSIONS: [(&str, &SupportedProtocolVersion); 2] = [("TLSv1.2", &TLS12), ("TLSv1.3", &TLS13)];
 
-/// The other versions that Java knows.
+/// Protocol versions that Java knows and ringlog does not offer.
 const OLD_VERSIONS: [&str; 4] = ["TLSv1.1", "TLSv1", "SSLv3", "SSLv2Hello"];
 
 impl Default for Offer {

@@ -18,7 +18,7 @@ pub fn index_of(id: BrokerId) -> usize {
     id.0 as usize - 1
 }
 
-/// Those of all topics.
+/// The partitions of all topics.
 pub fn partitions(image: &ClusterImage) -> impl Iterator<Item = (TopicIdPartition, &PartitionImage)> {
     image.topics().flat_map(|topic| {
         let partitions = topic.partitions.iter();

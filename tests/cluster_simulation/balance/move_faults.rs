@@ -24,7 +24,7 @@ use crate::{replicas, requests, steps};
 const CANCEL_MAX: Duration = Duration::from_secs(15);
 /// A foreign file leaves so many bytes until 90 % are used: less than a partition, and seconds of the slow rate.
 const ROOM_BYTES: u64 = 128_000;
-/// With these, the doomed topic is as large as another partition.
+/// Number of writes that make the doomed topic as large as another partition.
 const DOOMED_WRITES: usize = 9;
 const BETWEEN_RACKS: LinkSpeed = LinkSpeed {
     min: Duration::from_millis(30),

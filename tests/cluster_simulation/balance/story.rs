@@ -14,7 +14,8 @@ use crate::plan::Plan;
 const VARIABLE: &str = "BALANCE";
 const BROKERS_MAX: usize = 7;
 
-/// Its name, and its function. It begins and ends with a healthy cluster at the fast rate.
+/// The name and the function of an episode. An episode begins and ends with a healthy cluster at the fast
+/// rate.
 pub type Episode = (&'static str, fn(&mut Stage<'_>) -> Outcome);
 
 #[derive(Clone, Copy)]
@@ -32,7 +33,7 @@ pub struct Story {
     needs_racks: bool,
     /// The episodes need at least so many.
     log_dirs: usize,
-    /// Otherwise the brokers' shares of the load are equal.
+    /// Whether brokers may differ in their number of shards. If not, their shares of the load are equal.
     are_shards_mixed: bool,
 }
 

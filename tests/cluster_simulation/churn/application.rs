@@ -84,7 +84,7 @@ impl Application {
         );
     }
 
-    /// Its own topic, and the one that outlasts all applications.
+    /// The application's own topic, and the topic that outlasts all applications.
     fn topics(&self) -> [TopicName; 2] {
         [self.name.clone(), text(TOPIC)].map(TopicName)
     }

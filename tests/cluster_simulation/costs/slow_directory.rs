@@ -14,7 +14,7 @@ use crate::scenario::Scenario;
 use crate::steps;
 
 const DELAY: Duration = Duration::from_millis(20);
-/// The other directory was even slower before.
+/// The earlier delay of the other log directory, which was even slower.
 const EARLIER_DELAY: Duration = Duration::from_millis(40);
 const WRITES: usize = 41;
 

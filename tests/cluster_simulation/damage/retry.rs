@@ -20,7 +20,8 @@ const UNTIL_ABANDONED: Duration = Duration::from_secs(440);
 /// A replica that fetches from the other damaged one needs a second retry.
 const UNTIL_RETRIED: Duration = Duration::from_secs(1_300);
 
-/// The same batch is damaged on two replicas, while the third is away. No client uses the partition after that one has returned.
+/// One batch is damaged on two replicas, while the third is away. No client uses the partition after the
+/// third has returned.
 pub struct RepairRetry;
 
 impl Scenario for RepairRetry {

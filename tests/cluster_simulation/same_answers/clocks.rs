@@ -68,7 +68,7 @@ impl Scenario for Clocks {
     }
 }
 
-/// Also waits until each kind of retention has run.
+/// Sets the wall clocks of `brokers` ahead, and waits until each kind of retention has run.
 fn set_clocks(cluster: &mut Cluster, brokers: &[usize], ahead_ms: i64) -> Result<(), Violation> {
     for broker in brokers {
         cluster
@@ -78,7 +78,7 @@ fn set_clocks(cluster: &mut Cluster, brokers: &[usize], ahead_ms: i64) -> Result
     steps::step(cluster, Duration::from_secs(1))
 }
 
-/// Also waits for the upload.
+/// Enables tiered storage, and waits for the upload.
 fn enable_tiering(cluster: &mut Cluster) -> Result<(), Violation> {
     let configs = [
         ("remote.storage.enable", Some("true")),

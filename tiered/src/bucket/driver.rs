@@ -46,7 +46,7 @@ pub trait Driver: Send + Sync {
 /// Where a range goes. The answer is this buffer: `gap_bytes` zeros, and then the range.
 #[derive(Default)]
 pub struct Target {
-    /// Only its capacity counts.
+    /// The buffer to fill. Only its capacity counts.
     pub buffer: Vec<u8>,
     /// Room for bytes that the caller gets from elsewhere.
     pub gap_bytes: usize,

@@ -44,7 +44,7 @@ pub struct Indexes {
     pub end: Offset,
     /// Size of the segment's batches.
     pub size_bytes: u64,
-    /// They cover all batches, in order. An empty segment has none.
+    /// The chunks cover all batches, in order. An empty segment has none.
     pub chunks: Vec<Chunk>,
     /// Every aborted transaction that overlaps the segment, also if its marker is in a later one. In the order of their markers.
     pub aborted: Vec<AbortedTransaction>,

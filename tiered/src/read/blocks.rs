@@ -43,7 +43,7 @@ pub(super) type SharedCursor = Rc<RefCell<Cursor>>;
 type Key = (TopicIdPartition, Offset);
 
 pub(super) struct Blocks {
-    /// By their first offset. They do not overlap.
+    /// The blocks, by partition and first offset. They do not overlap.
     slots: BTreeMap<Key, Slot>,
     cursors: BTreeMap<TopicIdPartition, Vec<SharedCursor>>,
     cursor_count: usize,

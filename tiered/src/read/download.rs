@@ -97,7 +97,7 @@ impl RemoteLog {
         Ok(bytes)
     }
 
-    /// Also claims the blocks in the consumer's window.
+    /// The next download for a consumer, if one is due. Also claims the blocks in the consumer's window.
     fn next_request(&self, cursor: &SharedCursor) -> Option<Request> {
         let (now, mut blocks) = (reactor::now(), self.reader.blocks.borrow_mut());
         let mut cursor = cursor.borrow_mut();

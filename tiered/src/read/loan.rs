@@ -28,8 +28,8 @@ impl Loans {
 pub(super) struct Lender(Weak<Loan>);
 
 impl Lender {
-    /// The same bytes, counted until their last slice is dropped. `None` if the limit does not allow that. The block's buffer has
-    /// `memory_bytes`, which may be more than its length.
+    /// Lends the bytes of `block`, which count as a loan until their last slice is dropped. `None` if the
+    /// limit does not allow that. The block's buffer has `memory_bytes`, which may be more than its length.
     pub fn lend(&mut self, loans: &Loans, block: &Bytes, memory_bytes: usize) -> Option<Bytes> {
         let bytes = memory_bytes.max(block.len());
         let loan = self.0.upgrade().or_else(|| {

@@ -221,7 +221,7 @@ impl<'a> Replay<'a> {
         self.epochs = previous.leader_epochs;
     }
 
-    /// Also returns whether the segment is damaged.
+    /// Replays the sound batches of a segment. Also returns whether the segment is damaged.
     async fn read_batches(
         &mut self,
         link: &Link,

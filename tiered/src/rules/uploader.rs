@@ -38,7 +38,7 @@ pub struct Uploader {
 enum State {
     /// This leader has not taken over.
     Outside,
-    /// It has taken over, and has dropped the manifest of its last write.
+    /// This leader has taken over, and has dropped the manifest of its last write.
     Resting {
         write_id: RandomId,
         settled_at: Timestamp,

@@ -10,7 +10,8 @@ use types::Offset;
 use super::Fault;
 use crate::format::{ChunkTable, Entry, Indexes, PartitionFolder};
 
-/// It ends at the first fault: after that, the positions of later batches are unsure.
+/// The check of one segment's batches. It ends at the first fault: after that, the positions of later batches
+/// are unsure.
 pub(super) struct BatchCheck<'a> {
     folder: &'a PartitionFolder,
     entry: &'a Entry,

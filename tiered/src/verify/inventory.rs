@@ -125,7 +125,7 @@ impl Document {
     }
 }
 
-/// Also finds the folder of a partition whose manifest is lost.
+/// The partition folder to which an object belongs, even if the partition's manifest is lost.
 fn partition_of(key: &str) -> Option<PartitionFolder> {
     fn parent(path: &str) -> &str {
         path.rsplit_once('/').map_or("", |(parent, _)| parent)

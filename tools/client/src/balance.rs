@@ -12,7 +12,7 @@ const API: ServiceApi = ServiceApi {
     remedy_if_large: "name fewer brokers",
 };
 
-/// So many names of the greatest length fit into a question, beside the ids of thousands of brokers.
+/// This many topic names of the greatest length fit into a question, beside the ids of thousands of brokers.
 const NOTED_TOPICS_MAX: usize = 500;
 
 impl Cluster {

@@ -100,8 +100,8 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// The same cluster and user with connections of its own, for requests that would hold up the others. It connects when it
-    /// is first asked.
+    /// A second client for this cluster and user, with its own connections, for requests that would delay
+    /// other requests. It connects when it is first asked.
     pub fn beside(&self, timeout: Duration) -> Cluster {
         self.beside_with_limit(timeout, ClientOptions::default().answer_bytes_max)
     }

@@ -16,7 +16,7 @@ pub struct TopicListing {
     pub cluster_id: String,
     /// By name. Each has partitions, which are numbered from 0 without a gap.
     pub topics: Vec<Topic>,
-    /// These topics exist, but the broker has not described them completely.
+    /// Topics that exist, but that the broker has not described completely.
     pub unavailable: BTreeSet<String>,
 }
 

@@ -32,7 +32,7 @@ pub struct MembershipConfig {
     pub group: String,
     pub topics: Vec<String>,
     pub session_timeout: Duration,
-    /// Also how long a join may take: others have that time to join, too.
+    /// The time that members have to join in a rebalance, and so the longest time that a join may take.
     pub rebalance_timeout: Duration,
 }
 

@@ -25,7 +25,7 @@ const FRESH_MAX: Duration = Duration::from_secs(10);
 const TIMEOUT: Duration = Duration::from_millis(150);
 /// A page tells the age of an answer that is older.
 const OLD: Duration = Duration::from_secs(15);
-/// Then the memory of an answer is freed. Longer than the longest pause of a live page.
+/// An answer is freed after this time. Longer than the longest pause of a live page.
 const KEPT: Duration = Duration::from_secs(45);
 
 pub trait Question: Sized + 'static {

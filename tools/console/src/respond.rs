@@ -68,7 +68,7 @@ pub fn to(visit: &Visit, outcome: Outcome) -> Response {
     }
 }
 
-/// The same object as a command prints with `--json`.
+/// Responds with the error object that a command prints with `--json`.
 pub fn failure_as_json(failure: &Failure) -> Response {
     let error = json!({"error": {"code": failure.code, "message": failure.message}});
     as_json(failure.status, &error)

@@ -273,7 +273,7 @@ mod tests {
         }
     }
 
-    /// Otherwise the latency of a record would not include its wait for the batch.
+    /// Breaks in production: the latency of a record would not include its wait for the batch.
     #[test]
     fn records_of_one_batch_keep_their_own_times_and_keys() {
         let due = [1, 2, 3].map(|number| Due {

@@ -80,7 +80,7 @@ impl Produce {
 /// How the records of a run are sent.
 pub struct Sending {
     pub payload: Payload,
-    /// So many records are due at once.
+    /// Number of records that are due at once.
     pub burst_records: u64,
     pub batch_records: u32,
     pub request_batches: usize,

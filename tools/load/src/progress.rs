@@ -98,7 +98,8 @@ impl Progress {
         }
     }
 
-    /// The rest after the last whole interval gets a point of its own. A moment is too short for a rate, and gets no line.
+    /// Gives the time after the last whole interval a point of its own. It prints no line if that time is too
+    /// short for a rate.
     pub fn finish(&self, run: &Run) {
         let rest = reactor::now().saturating_since(self.from.get().unwrap_or(run.start()));
         self.close_interval(run, self.from.get().is_some() && rest >= self.interval / 2);

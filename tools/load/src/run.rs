@@ -20,11 +20,11 @@ const NEVER: Instant = Instant::from_nanos(u64::MAX);
 /// How long after the end its last records may still be sent. Without a limit, a rate that the broker cannot keep would prolong the run.
 const OVERTIME: Duration = Duration::from_secs(2);
 
-/// What has become of a record that was due, and was not acknowledged.
+/// The outcome of a record that was due, and was not acknowledged.
 #[derive(Debug, Clone, Copy)]
 pub enum Loss {
     Unsent,
-    /// It was sent, and may or may not be stored.
+    /// The record was sent, and may or may not be stored.
     Failed,
 }
 
@@ -38,11 +38,11 @@ pub struct Run {
     pub id: u64,
     /// A partition that makes no progress for this time ends the run.
     pub timeout: Duration,
-    /// So many consumers read each record.
+    /// Number of consumers that read each record.
     pub subscriptions: u64,
-    /// Of the producers, or of whatever the run measures.
+    /// Counts and latencies of the producers, or of whatever else the run measures.
     pub tally: RefCell<Tally>,
-    /// Of the consumers that read the producers' records.
+    /// Counts and latencies of the consumers that read the producers' records.
     pub arrivals: RefCell<Tally>,
     start: Cell<Instant>,
     /// No record is due from this time on.

@@ -125,7 +125,7 @@ mod tests {
         assert_eq!(schedule.records_before(schedule.bursts_before(ms(9000))), 40);
     }
 
-    /// Otherwise a lower rate would forgive the broker the records that it has kept waiting.
+    /// Breaks in production: a lower rate would forgive the broker the records that it has kept waiting.
     #[test]
     fn a_new_rate_leaves_earlier_records_their_times() {
         let schedule = Schedule::new(1, u64::MAX);

@@ -94,7 +94,7 @@ impl Tally {
         now >= end && self.measured.records > 0
     }
 
-    /// With those of the warm-up.
+    /// Number of records, including the warm-up.
     pub fn all_records(&self) -> u64 {
         self.warmup_records + self.measured.records
     }
@@ -288,7 +288,7 @@ mod tests {
         assert!(result.to_text("latency").contains("10 given up unsent"));
     }
 
-    /// Otherwise a broker that dies after a second of ten would show the full rate.
+    /// Breaks in production: a broker that dies after a second of ten would show the full rate.
     #[test]
     fn silence_until_the_end_lowers_the_throughput_and_shows_in_the_series() {
         let mut tally = Tally::new(ms(0));

@@ -31,7 +31,7 @@ pub struct Transactions {
 struct Producer {
     transactional_id: TransactionalId,
     coordinator: Client,
-    /// It gets the records.
+    /// The partition that gets the records.
     partition: i32,
     leader: Client,
     id: ProducerId,

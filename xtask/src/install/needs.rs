@@ -189,7 +189,7 @@ mod tests {
     use super::*;
     use crate::suites::Suite;
 
-    /// Otherwise a misspelled need of a long case would show only in the next soak.
+    /// Breaks in production: a misspelled need of a long case would show only in the next soak.
     #[test]
     fn every_need_of_a_suite_is_in_the_table() {
         for suite in Suite::all() {

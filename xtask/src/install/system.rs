@@ -117,7 +117,7 @@ fn apt(arguments: &[&str]) -> Done {
 mod tests {
     use super::*;
 
-    /// Otherwise a user learns of one missing program in each run, or not how to get it.
+    /// Breaks in production: a user learns of one missing program in each run, or not how to get it.
     #[test]
     fn everything_that_is_missing_is_named_once_with_its_remedy() {
         let absent = Requirement {

@@ -114,7 +114,7 @@ fn set_mode(path: &Path, mode: u32) -> Done {
 mod tests {
     use super::*;
 
-    /// Otherwise a package would publish the secret of a developer's cluster.
+    /// Breaks in production: a package would publish the secret of a developer's cluster.
     #[test]
     fn hidden_files_are_not_copied() {
         let home = tempfile::tempdir().expect("a folder");

@@ -49,7 +49,7 @@ const REPLICATED: Load = Load {
     arguments: "latency --in-flight 1 --batch-records 1 --rate 1000 --partitions 96 --replication-factor 3",
     records: 2_000,
 };
-/// Its budget with 16 shards, in percent of the count with four.
+/// The instruction budget of the replicated load with 16 shards, in percent of the count with four.
 const PERCENT_WITH_16_SHARDS_MAX: u64 = 130;
 
 pub fn count(binary: &Path) -> Done {

@@ -257,7 +257,7 @@ mod tests {
         }
     }
 
-    /// Otherwise every soak would repeat the one before.
+    /// Breaks in production: every soak would repeat the one before.
     #[test]
     fn each_soak_has_a_new_seed() {
         let seed = || parse("1").expect("valid").seed;

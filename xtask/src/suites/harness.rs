@@ -11,7 +11,7 @@ const HANGS_SECONDS: &str = "2400";
 /// A failure may quote a whole page or log. Its summary must leave room for the others.
 const FAILURE_CHARS_MAX: usize = 400;
 
-/// The same command, which is ended with the stacks of all its threads if it hangs.
+/// A copy of `command` that is ended if it hangs, after the stacks of all its threads are saved.
 pub fn watched(name: &str, command: &Command) -> Command {
     shell::wrapped(
         &["python3", "tests/harness/evidence.py", name, HANGS_SECONDS],
@@ -71,7 +71,7 @@ impl fmt::Display for Counts {
 mod tests {
     use super::*;
 
-    /// Otherwise the last line of a run could hide the failures of its first suites.
+    /// Breaks in production: the last line of a run could hide the failures of its first suites.
     #[test]
     fn the_counts_of_several_runs_add_up() {
         let mut counts = Counts::default();
@@ -82,7 +82,7 @@ mod tests {
         assert_eq!(counts.to_string(), "560 passed, 1 failed, 2 skipped");
     }
 
-    /// Otherwise the end of a log says that cases have failed, but not which.
+    /// Breaks in production: the end of a log says that cases have failed, but not which.
     #[test]
     fn failed_cases_are_kept_and_shortened() {
         assert_eq!(failure_in("kcat: ok a FAILED login"), None);

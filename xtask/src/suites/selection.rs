@@ -130,7 +130,7 @@ impl Selection {
 mod tests {
     use super::*;
 
-    /// Otherwise a user must install Java and a browser for a test with kcat.
+    /// Breaks in production: a user must install Java and a browser for a test with kcat.
     #[test]
     fn only_the_needs_of_the_selected_cases_count() {
         let needs = |word, pace| Selection::of(&[word], pace).expect("a suite").needs();

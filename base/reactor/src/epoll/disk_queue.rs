@@ -61,7 +61,7 @@ struct Operation {
     buf: Option<AlignedBuf>,
     waker: Option<Waker>,
     outcome: Option<Outcome>,
-    /// Its future was dropped. File and buffer are kept until the kernel has finished.
+    /// The operation's future was dropped. File and buffer are kept until the kernel has finished.
     is_orphan: bool,
 }
 

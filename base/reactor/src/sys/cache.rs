@@ -7,7 +7,8 @@ use super::file::offset_of;
 use super::{check, check_len};
 use crate::file_error::of_sync;
 
-/// The same number on every architecture that we build for, because the call is younger than the common table.
+/// Number of the `cachestat` system call. It is equal on all our architectures, because the call is younger
+/// than their common table.
 const SYS_CACHESTAT: libc::c_long = 451;
 const PAGE_BYTES_MIN: u64 = 4096;
 

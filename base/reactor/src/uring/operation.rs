@@ -27,7 +27,7 @@ pub(super) enum Operation {
     Waiting { waker: Option<Waker>, keep: Keep },
     /// Complete, but its future has not taken the result yet.
     Done { result: i32, keep: Keep },
-    /// Its future was dropped. The memory is kept until the kernel has finished.
+    /// A request whose future was dropped. The memory is kept until the kernel has finished.
     Orphan { _keep: Keep },
     /// A multishot receive into the buffer ring.
     RecvMany(Rc<Receiving>),

@@ -44,7 +44,7 @@ pub enum Kind {
     I8,
     I16,
     I32,
-    /// Also a float, which is as wide.
+    /// A 64-bit integer, or a float of that width.
     I64,
     Uuid,
     String,

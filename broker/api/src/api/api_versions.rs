@@ -40,7 +40,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     ))
 }
 
-/// Also notes the client's software with its connection.
+/// Answers ApiVersions, and notes the client's software with its connection.
 pub fn respond(
     shard: &Shard,
     connection: &ConnectionContext,

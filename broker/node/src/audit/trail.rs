@@ -17,7 +17,7 @@ const TEXT_CHARS_MAX: usize = 1000;
 /// The outcome of an audited operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It changed the cluster.
+    /// The operation changed the cluster.
     Changed,
     Allowed,
     Denied,

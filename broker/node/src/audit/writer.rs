@@ -16,7 +16,7 @@ use super::events::{AUDIT, Audit};
 const LINGER: Duration = Duration::from_millis(100);
 /// Pause after a failed attempt. There are always some while the topic gets its first leaders.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
-/// The same while the broker stops.
+/// Pause after a failed attempt while the broker stops.
 const RETRY_SOON: Duration = Duration::from_millis(50);
 /// Failed attempts before the log says so, and between its lines.
 const ATTEMPTS_PER_LINE: usize = 30;

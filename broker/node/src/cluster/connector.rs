@@ -108,7 +108,8 @@ impl Connector {
         self.tls.as_ref()
     }
 
-    /// Both sides prove that they belong to the cluster. The peer must be the broker that has registered `endpoint`, if one has.
+    /// Connects to another broker. Both sides prove that they belong to the cluster. The peer must be the
+    /// broker that has registered `endpoint`, if one has.
     #[reactor::boxed(?Send)]
     pub async fn connect(&self, endpoint: &Endpoint) -> io::Result<Transport> {
         self.reachability.attempting(reactor::now(), endpoint);

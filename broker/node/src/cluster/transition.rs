@@ -29,7 +29,7 @@ enum Protection {
 impl Protection {
     const ALL: [Protection; 2] = [Protection::ControlTls, Protection::Proof];
 
-    /// Its line in the file, and the feature that a broker registers if it has the protection.
+    /// The protection's line in the file, and the feature that a broker registers if it has the protection.
     const fn name(self) -> &'static str {
         match self {
             Protection::ControlTls => "ringlog.control.tls",
@@ -97,7 +97,7 @@ pub struct Transition(Arc<Shared>);
 
 #[derive(Debug, Default)]
 struct Shared {
-    /// Those that matter to this broker.
+    /// The protections that matter to this broker.
     wanted: Vec<Protection>,
     /// With the brokers that lack each; none before the registrations are known.
     incomplete: Mutex<BTreeMap<Protection, Vec<i32>>>,

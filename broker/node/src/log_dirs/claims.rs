@@ -9,7 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 #[repr(align(128))] // every request reads the fields around it
 pub(super) struct Claims {
     since_measurement: AtomicU64,
-    /// Those of the interval before. Their records may have been only in memory and in the journal at the measurement.
+    /// Bytes claimed in the interval before the last measurement. Their records may have been only in memory
+    /// and in the journal at the measurement.
     before_measurement: AtomicU64,
 }
 

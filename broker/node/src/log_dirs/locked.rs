@@ -41,7 +41,7 @@ enum Attempt {
     /// Locked, without an identity. It will get this id.
     New(Box<LogDirectory>, DirectoryId),
     Failed(String),
-    /// It does not exist. The metadata tells whether it is new or lost.
+    /// The directory does not exist. The metadata tells whether it is new or lost.
     Missing,
 }
 

@@ -97,7 +97,8 @@ pub async fn replay_journals(
     }
 }
 
-/// Also returns the other directories that have got entries, or should have. Blocking.
+/// Replays the journal of one log directory. Also returns the other directories that have got entries, or
+/// should have. Blocking.
 fn replay_directory(owners: DirectoryOwners) -> (Result<Replayed, JournalError>, BTreeSet<DirIndex>) {
     let dir = owners.last.set.get(owners.dir);
     let replayed = dir

@@ -31,7 +31,7 @@ pub const UPLOAD_BYTES: u64 = 26 * MIB;
 const REMOTE_UPLOAD_BYTES: Range<u64> = UPLOAD_BYTES..4 * UPLOAD_BYTES;
 /// The most that the other uses get, in percent of a shard's memory, if that is more than [`MEMORY_PER_SHARD`].
 const OTHERS_PERCENT: u64 = 60;
-/// The other uses get so many equal parts. [`MemoryPlan::new`] hands them out.
+/// Number of equal parts of the memory for other uses than caches. [`MemoryPlan::new`] hands them out.
 const PART_COUNT: u64 = 27;
 /// The least part, for machines below [`MEMORY_PER_SHARD`]. Clients with Kafka's defaults need that much.
 const PART_BYTES_MIN: u64 = 2 * MIB;

@@ -26,7 +26,7 @@ impl Work {
         Duration::from_nanos(self.nanos.load(Ordering::Relaxed))
     }
 
-    /// The same with the time since the running task was polled.
+    /// [`Work::done`], plus the time since the running task was polled.
     pub fn so_far(&self) -> Duration {
         self.done() + reactor::now().saturating_since(self.polled_at)
     }

@@ -156,7 +156,7 @@ impl OfferedTls {
         Ok(())
     }
 
-    /// Its listener has closed.
+    /// Stops watching the certificates, when the listener has closed.
     pub fn end(self) {
         self.watch.abort();
     }
@@ -341,7 +341,7 @@ impl Certificates {
         }
     }
 
-    /// Its listener has closed.
+    /// Forgets the certificates of a listener that has closed.
     pub fn forget(&self, listener: &str) {
         self.lock().remove(listener);
     }

@@ -51,7 +51,7 @@ pub struct StoreTls {
 }
 
 struct State {
-    /// It has made a connection, or was read at the start.
+    /// The certificates in use: they have made a connection, or were read at the start.
     used: (Content, Arc<ClientConfig>),
     /// The files, while they differ from those in use.
     changed: Option<Changed>,

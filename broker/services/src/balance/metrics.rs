@@ -10,7 +10,7 @@ use reactor::sync::lock;
 
 #[derive(Default)]
 pub struct BalancerMetrics {
-    /// Those of the last turn. `None` while the balancer does not run here.
+    /// Gauges from the balancer's last turn. `None` while the balancer does not run here.
     gauges: Mutex<Option<Snapshot>>,
     /// Since the start of the broker.
     steps: Mutex<BTreeMap<(BalanceGoal, StepOutcome), u64>>,

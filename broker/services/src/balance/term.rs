@@ -29,7 +29,7 @@ const THROTTLES_POLL: Duration = Duration::from_secs(2);
 pub struct Term {
     pub epoch: ControllerEpoch,
     pub balancer: Rc<BackgroundBalancer>,
-    /// Of the image of the last turn. `None` until the first turn has ended.
+    /// Metadata offset of the image that the last turn used. `None` until the first turn has ended.
     offset: Cell<Option<Offset>>,
     report_interval: Cell<Duration>,
     due: Notify,

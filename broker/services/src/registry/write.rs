@@ -185,7 +185,8 @@ impl<'a> Write<'a> {
         Ok((outcome.response, Some(end)))
     }
 
-    /// This is no part of the request's change, so its outcome leaves that of the request certain.
+    /// Appends the record that skips schema ids after a failover. It is no part of the request's change, so
+    /// its failure does not make the request's outcome uncertain.
     async fn skip_ids(&self, leader: Leader, position: Position, skip: Record) -> Result<(), RegistryError> {
         let shards = &self.host.shards;
         let (batch, caller) = (batch_of(&[skip])?, self.caller.clone());

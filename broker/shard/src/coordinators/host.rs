@@ -439,7 +439,7 @@ impl<C: Hosted> Host<C> {
     }
 }
 
-/// Both clocks, read now.
+/// Reads the monotonic clock and the wall clock.
 fn now(clock: &Clock) -> Now {
     let instant = reactor::now();
     let (earliest, latest) = clock.bounds(instant, Timestamp(reactor::wall_ms()));

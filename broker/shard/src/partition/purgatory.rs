@@ -41,7 +41,7 @@ impl std::task::Wake for FetchWaiter {
 #[derive(Default)]
 pub struct Watchers {
     waiters: Vec<Weak<FetchWaiter>>,
-    /// These wait for the bucket, so new records are no reason to wake them.
+    /// Fetches that wait for a download from the bucket. New records do not wake them.
     downloading: Vec<Weak<FetchWaiter>>,
 }
 

@@ -84,7 +84,7 @@ pub async fn start_empty_at(
     repair::write_checkpoint(shard, partition).await
 }
 
-/// What becomes of the records that a truncation removes.
+/// Whether the records that a truncation removes are saved.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Removed {
     Saved,

@@ -44,7 +44,7 @@ pub enum RefetchError {
 /// The leader's response to a fetch at one offset.
 pub(super) enum Answer {
     Records(Bytes),
-    /// Its local log begins behind the offset, or has no committed record there.
+    /// The leader's local log begins behind the offset, or has no committed record there.
     Nothing,
 }
 

@@ -39,7 +39,8 @@ pub const OPENING_AT_ONCE: usize = 32;
 
 /// Pause after a failed open, during which requests are rejected without another attempt.
 const OFFLINE_PAUSE: Duration = Duration::from_secs(5);
-/// The same after the first failure. If the log still does not open then, see [`super::directory_reports`].
+/// Pause after the first failed open of a log. If the log still does not open then, see
+/// [`super::directory_reports`].
 const FIRST_OFFLINE_PAUSE: Duration = Duration::from_secs(1);
 
 /// The state of one partition.

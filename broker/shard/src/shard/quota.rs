@@ -36,7 +36,8 @@ impl Shard {
         self.quotas.ledger.borrow().used(&quota.account)
     }
 
-    /// The same at once, with what this shard knows of the others.
+    /// Changes what the client has used, without waiting for the other shards. Returns the sum as this shard
+    /// knows it.
     pub fn use_quota_now(self: &Rc<Shard>, quota: &Quota, change: impl FnOnce(&mut Rate)) -> Rate {
         if let Some(report) = self.count(quota, change) {
             let (shard, account) = (self.clone(), quota.account.clone());

@@ -52,7 +52,7 @@ pub struct Shard {
     pub node: OutlinedDrop<Arc<Node>>,
     pub router: Router,
     pub cluster: OutlinedDrop<ClusterView>,
-    /// Those of the clients.
+    /// Authorizes the clients that this shard serves.
     pub authorization: Rc<ShardAuthorizer>,
     pub token_credentials: TokenCredentialCache,
     pub partitions: OutlinedDrop<Partitions>,

@@ -49,7 +49,7 @@ pub struct Source<'a> {
     reader: ReaderId,
     waiter: Option<&'a Arc<FetchWaiter>>,
     remote: Option<RemoteTier>,
-    /// Those of the remote reads so far.
+    /// Aborted transactions that the remote reads have reported so far.
     aborted: RefCell<Vec<AbortedTransaction>>,
     needs_copy: Cell<bool>,
     has_remote_records: Cell<bool>,

@@ -60,9 +60,9 @@ pub struct Machine {
     pub shard_count: usize,
     /// Each is a file system with one log directory.
     pub disks: Vec<Disk>,
-    /// Its reports get lost.
+    /// The machine's reports get lost.
     pub is_mute: bool,
-    /// It copies nothing.
+    /// The machine copies nothing.
     pub is_stalled: bool,
     pub is_bucket_away: bool,
 }
@@ -104,7 +104,7 @@ impl Cluster {
         cluster
     }
 
-    /// It gets the lowest free id.
+    /// Adds a broker with the lowest free id.
     pub fn add_broker(&mut self, rack: &str, capacities: &[u64]) {
         let id = (1..).find(|id| self.facts.broker(*id).is_none()).unwrap();
         let broker = BrokerFacts {

@@ -18,7 +18,7 @@ impl Random {
         low + (high - low) * self.below(10_000) as f64 / 10_000.0
     }
 
-    /// So many different ids from 1 to `last`.
+    /// Chooses `count` different broker ids from 1 to `last`.
     pub fn brokers(&mut self, count: usize, last: usize) -> Vec<i32> {
         let mut free: Vec<i32> = (1..=last as i32).collect();
         (0..count.min(last))

@@ -24,7 +24,7 @@ pub(super) struct Disk {
     pub file_system: Option<usize>,
     pub is_open: bool,
     pub is_drained: bool,
-    /// Its part of the file system, which directories that stay share equally.
+    /// The directory's share of its file system. Directories that stay have equal shares.
     pub capacity_bytes: f64,
     /// The bytes of its replicas. Foreign files limit the room, and do not count as load.
     pub bytes: f64,

@@ -11,7 +11,7 @@ pub enum Action {
     Start(Step),
     Cancel {
         step: Step,
-        /// Such as "broker 4 is down". It names no topic.
+        /// The reason for the cancellation, such as "broker 4 is down". It names no topic.
         reason: String,
     },
     /// Removes the marks of moves that have ended.

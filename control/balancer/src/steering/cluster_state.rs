@@ -20,7 +20,7 @@ pub(super) struct ClusterState {
     pub mode: BalanceMode,
     /// Whether all brokers that stay have the balancer.
     pub may_decommission: bool,
-    /// Of each registered broker. Never `Lagging`, which changes too often.
+    /// Availability of each registered broker. Never `Lagging`, which changes too often.
     pub availabilities: BTreeMap<i32, Availability>,
     /// The brokers and log directories whose replicas are to be replaced.
     pub lost_brokers: BTreeSet<i32>,
@@ -172,7 +172,8 @@ fn availability(now: Duration, facts: &Facts, observed: &Observations, broker: &
     }
 }
 
-/// So many brokers probably have one cause, such as a network partition, and return together. The others could not take their load.
+/// Whether more than a third of the brokers, or a whole rack, is down. Such an outage probably has one cause,
+/// such as a network partition, and the brokers return together. The other brokers could not take their load.
 /// Brokers that are down and empty or decommissioned do not count, or the deaths of years would add up.
 fn is_mass_outage(facts: &Facts, summary: &ReplicaSummary<'_>) -> bool {
     let counts = |broker: &&BrokerFacts| {

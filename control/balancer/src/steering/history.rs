@@ -1,5 +1,5 @@
-//! Who has changed each partition recently. The metadata does not name the author of a change, so each change that the balancer has
-//! not asked for is an operator's.
+//! The recent changes of each partition, and their authors. The metadata does not name the author of a
+//! change, so each change that the balancer has not asked for is an operator's.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -49,7 +49,7 @@ pub(super) struct Departure {
     pub key: PartitionKey,
     pub broker: i32,
     pub directory: DirectoryId,
-    /// Its new directory, if it has stayed on the broker.
+    /// The replica's new directory, if it has stayed on the broker.
     pub successor: Option<DirectoryId>,
 }
 

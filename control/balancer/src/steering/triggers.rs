@@ -12,7 +12,7 @@ use crate::plan::Plan;
 
 #[derive(Default)]
 pub(super) struct RebalanceTriggers {
-    /// Those that are not idle.
+    /// The phase of each rebalance that is not idle.
     phases: BTreeMap<RebalanceKind, RebalancePhase>,
     /// The rebalances of the last plan.
     planned: BTreeSet<RebalanceKind>,

@@ -25,7 +25,7 @@ pub struct Explanation {
 pub enum Awaited {
     /// The first rebalance of a group waits for more members (`group.initial.rebalance.delay.ms`).
     InitialDelay,
-    /// These members must join again, or expire.
+    /// The listed members must join again, or expire.
     Joins(Vec<MemberName>),
     /// The leader must send the assignment.
     Assignment(Option<MemberName>),
@@ -33,9 +33,9 @@ pub enum Awaited {
     Replication,
     /// The coordinator collects changes before it assigns again (`group.*.assignment.interval.ms`).
     AssignmentInterval,
-    /// These members must give up partitions, or expire.
+    /// The listed members must give up partitions, or expire.
     Revocations(Vec<MemberName>),
-    /// These members get their new partitions with their next heartbeats.
+    /// The listed members get their new partitions with their next heartbeats.
     Heartbeats(Vec<MemberName>),
 }
 

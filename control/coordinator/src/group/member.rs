@@ -15,11 +15,11 @@ pub(super) struct Member {
     /// In the order of preference; names are unique.
     pub(super) protocols: Vec<JoinGroupProtocol>,
     pub(super) assignment: Bytes,
-    /// Its parked JoinGroup. Only `Group` changes it, because it counts them.
+    /// The member's parked JoinGroup. Only `Group` changes it, because it counts them.
     pub(super) awaiting_join: Option<Token>,
-    /// Its parked SyncGroup.
+    /// The member's parked SyncGroup.
     pub(super) awaiting_sync: Option<Token>,
-    /// It has not had a response to a JoinGroup yet, so it cannot send heartbeats.
+    /// The member has not had a response to a JoinGroup yet, so it cannot send heartbeats.
     pub(super) is_new: bool,
 }
 

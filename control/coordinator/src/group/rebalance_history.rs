@@ -160,7 +160,8 @@ impl Trigger {
         Trigger::new(MemberName::of(group, member_id), cause, reason)
     }
 
-    /// The same for a group that the coordinator assigns.
+    /// An event of a member that is still in a group which the coordinator assigns. `reason` is the client's
+    /// own text.
     pub(super) fn by_assigned(
         group: &ConsumerGroup,
         member_id: &str,

@@ -38,7 +38,7 @@ pub(super) struct Record {
     pub(super) offset: i64,
     pub(super) state: State,
     pub(super) delivery_count: i16,
-    /// Its next state, which is being stored.
+    /// The record's next state, which is being stored.
     pub(super) next: Option<State>,
     /// How many records were delivered together with it at first. 0: it was not delivered yet.
     pub(super) batch_count: usize,

@@ -31,7 +31,7 @@ const UNREAD_MAX: usize = 64;
 pub enum LeadershipChange {
     Deposed,
     Deleted,
-    /// It has a new task as a leader or a follower.
+    /// The broker has a new role as a leader or a follower.
     Appointed,
 }
 

@@ -76,7 +76,7 @@ pub(super) struct ElectionConfigs<'a> {
     default: Option<ElectionConfig>,
     last: Option<(Uuid, ElectionConfig)>,
     compares_logs: bool,
-    /// Otherwise no topic's [`LeaderRanking`] needs to be read.
+    /// Whether any broker has a rack. If none has, no topic's [`LeaderRanking`] needs to be read.
     has_racks: bool,
     default_ranking: Option<LeaderRanking>,
     last_ranking: Option<(Uuid, LeaderRanking)>,

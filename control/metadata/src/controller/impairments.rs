@@ -39,14 +39,14 @@ struct Reporter {
     heard_at: Instant,
     /// Since when its heartbeats have come without a gap.
     steady_since: Instant,
-    /// Its heartbeats have health reports.
+    /// The broker's heartbeats have health reports.
     takes_part: bool,
     is_dedicated_controller: bool,
     disk_wait: Duration,
     /// The longest waits of the current and the previous [`PEAK_WINDOW`], and the start of the current one.
     peaks: ([Duration; 2], Instant),
     metadata_wait: Duration,
-    /// These two have the time of each entry's first report.
+    /// The broker's full directories and its unreachable peers, each with the time of its first report.
     full: BTreeMap<DirectoryId, Instant>,
     unreachable: BTreeMap<BrokerId, Instant>,
     last_evidence: Option<Instant>,

@@ -79,11 +79,11 @@ impl Default for Broker {
 #[derive(Copy, Clone, Debug)]
 struct Session {
     last_heartbeat: Instant,
-    /// Its process was found dead after the last heartbeat.
+    /// The broker's process was found dead after the last heartbeat.
     is_gone: bool,
-    /// It is silent together with many others, and gets one more session.
+    /// The broker is silent together with many others, and gets one more session.
     has_reprieve: bool,
-    /// Its session was extended because the controller was suspended. At most once per heartbeat.
+    /// The session was extended because the controller was suspended. At most once per heartbeat.
     has_grace: bool,
 }
 

@@ -53,11 +53,11 @@ impl Election {
 /// Why a replica is not eligible, although it was in sync.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub(super) enum Loss {
-    /// Its process has crashed. Its log is complete, unless the disk is damaged.
+    /// The replica's process has crashed. Its log is complete, unless the disk is damaged.
     Process,
-    /// Its log is out of reach, and may return.
+    /// The replica's log is out of reach, and may return.
     Directory,
-    /// Its log lacks records.
+    /// The replica's log lacks records.
     Records,
 }
 

@@ -149,8 +149,8 @@ pub struct AllocateProducerIds {
 #[derive(Copy, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PreviousShutdown {
     Clean,
-    /// Or unknown. Records after the last sync may be lost, so the broker's partitions get a new leader
-    /// epoch, by which consumers notice.
+    /// The shutdown was unclean, or is unknown. Records after the last sync may be lost, so the broker's
+    /// partitions get a new leader epoch, by which consumers notice.
     Unclean,
 }
 
@@ -163,10 +163,11 @@ pub struct RegisterBroker {
     pub features: Vec<FeatureRange>,
     pub rack: Option<String>,
     pub log_dirs: Vec<DirectoryId>,
-    /// Those that `cordoned.log.dirs` names. Earlier releases neither send nor read it.
+    /// The log directories that `cordoned.log.dirs` names. Earlier releases neither send nor read this field.
     #[serde(default)]
     pub cordoned_log_dirs: Vec<DirectoryId>,
-    /// Those that are copies from before the process that this one replaces. Earlier releases neither send nor read it.
+    /// The log directories that are copies from before the process that this one replaces. Earlier releases
+    /// neither send nor read this field.
     #[serde(default)]
     pub outdated_log_dirs: Vec<DirectoryId>,
     pub previous_shutdown: PreviousShutdown,

@@ -78,7 +78,7 @@ impl Response {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DelegationTokenState {
     pub token_id: String,
-    /// Such as `User:alice`.
+    /// The principal that owns the token, such as `User:alice`.
     pub owner: String,
     pub issued_ms: i64,
     pub expires_ms: i64,
@@ -133,7 +133,7 @@ pub struct RegisteredBroker {
 /// The controller's view of a broker that sent a heartbeat.
 #[derive(Copy, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BrokerStatus {
-    /// It follows the metadata log closely enough to be unfenced.
+    /// The broker follows the metadata log closely enough to be unfenced.
     pub is_caught_up: bool,
     pub is_fenced: bool,
     /// The broker leads no partition any more, and may stop.

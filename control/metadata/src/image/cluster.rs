@@ -85,7 +85,7 @@ impl ClusterImage {
         }
     }
 
-    /// The same image, marked with its position in the log.
+    /// Marks the image with its position in the log.
     pub fn at(mut self, position: MetadataPosition) -> Self {
         debug_assert!(
             position >= self.position,
@@ -232,7 +232,7 @@ impl ClusterImage {
         &self.acls
     }
 
-    /// They have an effect only if `delegation.token.secret.key` is set.
+    /// The delegation tokens. They have an effect only if `delegation.token.secret.key` is set.
     pub fn delegation_tokens(&self) -> &Arc<DelegationTokens> {
         &self.delegation_tokens
     }

@@ -6,7 +6,7 @@ pub enum Impairment {
     DiskStalled = 1,
     MetadataLate = 2,
     LinkBroken = 3,
-    /// It affects only the replicas in the full log directories.
+    /// A full disk affects only the replicas in the full log directories.
     DiskFull = 4,
 }
 

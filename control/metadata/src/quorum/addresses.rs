@@ -16,7 +16,7 @@ use super::voters::VoterSet;
 #[derive(Clone, Debug)]
 pub(super) struct Reached {
     endpoint: Endpoint,
-    /// Its addresses at that time. A further one means that it may have moved since.
+    /// The voter's addresses when it answered. A further one means that it may have moved since.
     among: Vec<Endpoint>,
 }
 

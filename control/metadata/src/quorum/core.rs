@@ -69,8 +69,8 @@ pub struct Core {
     pub(super) log: LogView,
     pub(super) high_watermark: Offset,
     pub(super) role: Role,
-    /// Its disk is new, and others may rely on records that it lost. It has no vote, and its epoch is not
-    /// persisted.
+    /// This replica's disk is new, and other replicas may rely on records that it lost. It has no vote, and
+    /// its epoch is not persisted.
     pub(super) is_newcomer: bool,
     pub(super) has_records: bool,
     pub(super) founding: Founding,

@@ -52,7 +52,7 @@ pub(super) struct Progress {
     pub(super) caught_up_at: Option<Instant>,
     /// End of this log at its last Fetch.
     end_then: Offset,
-    /// Its disk is new, according to its own requests.
+    /// The replica's disk is new, according to its own requests.
     pub(super) is_newcomer: bool,
 }
 

@@ -48,7 +48,7 @@ pub(super) struct Following {
     pub(super) heard: Option<Instant>,
     /// The leader's high watermark, from its last answer that accepted this log.
     pub(super) leader_high_watermark: Option<Offset>,
-    /// Its process is reported dead.
+    /// The leader's process is reported dead.
     pub(super) suspected: bool,
     pub(super) fetching: Fetching,
 }

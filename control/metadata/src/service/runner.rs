@@ -63,7 +63,7 @@ pub(super) struct Runner {
 pub(super) enum Ended {
     Stopped,
     Deposed,
-    /// It has ended the log in this store.
+    /// This member has ended the log in this store.
     Moved,
 }
 

@@ -44,7 +44,7 @@ pub(super) struct Suspicion {
     pub(super) epoch: ControllerEpoch,
     /// When it last answered.
     pub(super) silent_since: Instant,
-    /// Its process is dead, not only silent.
+    /// The controller's process is dead, not only silent.
     pub(super) is_gone: bool,
 }
 

@@ -84,7 +84,8 @@ pub enum OpenError {
         what: DecodeBatchError,
         next: u64,
     },
-    /// Its CRC is correct, so a newer version wrote these bytes. They are not truncated.
+    /// The batch cannot be decoded, but its CRC is correct, so a newer version wrote these bytes. They are
+    /// not truncated.
     #[error("{} at byte {position}: {what}", .path.display())]
     Unreadable {
         path: PathBuf,

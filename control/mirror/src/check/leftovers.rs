@@ -20,7 +20,7 @@ pub struct UncopiedState {
     pub may_have_acls: bool,
 }
 
-/// These decide who a principal is, and what it may do without an ACL.
+/// Broker configs that decide who a principal is, and what it may do without an ACL.
 const AUTHORIZATION: [&str; 5] = [
     "allow.everyone.if.no.acl.found",
     "principal.builder.class",

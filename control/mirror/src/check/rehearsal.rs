@@ -42,7 +42,7 @@ pub enum ConcernKind {
     GroupLeftBehind,
     MissingUser,
     BrokerSetting,
-    /// Also a kind of a later release.
+    /// Any other concern, including the kinds of later releases.
     #[serde(other)]
     Other,
 }

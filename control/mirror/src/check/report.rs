@@ -20,7 +20,7 @@ pub struct CheckReport {
     pub measured_bytes_per_second: Option<u64>,
     /// The duration of the first copy, at the measured throughput or the link's limit.
     pub copy_seconds: Option<u64>,
-    /// These keep topics from being copied. The command then fails.
+    /// Problems that keep topics from being copied. The command then fails.
     pub problems: Vec<TopicProblem>,
     /// The things that a link cannot copy, each with its remedy.
     pub omissions: Vec<Omission>,

@@ -13,7 +13,8 @@ use types::{Offset, Timestamp};
 
 use super::message::Leadership;
 
-/// It outlives a leader epoch if the same broker leads in the next one. `complete_at <= heard_at`.
+/// The age of one mirror partition. This state outlives a leader epoch if the same broker leads in the next
+/// one. `complete_at <= heard_at`.
 #[derive(Clone, Debug)]
 pub(super) struct Freshness {
     began: Instant,

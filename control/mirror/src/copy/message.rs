@@ -32,7 +32,7 @@ pub struct LogFacts {
 
 /// The open log of the mirror.
 pub trait MirrorLog {
-    /// Also if retention has deleted them all.
+    /// Whether the log has ever had records, even if retention has deleted them all.
     fn has_had_records(&self) -> bool;
 
     /// The greatest epoch at or below `epoch`, and its end offset, as in OffsetForLeaderEpoch.

@@ -54,8 +54,9 @@ pub struct ConfigRules {
     has_registry: bool,
 }
 
-/// These decide which records are kept and for how long, which are accepted, or how they are stored. `segment.ms` bounds how late a
-/// record is deleted or compacted. Kafka 3 accepts any timestamp in the future by default, and its producers may rely on that.
+/// Topic configs that decide which records are kept and for how long, which are accepted, or how they are
+/// stored. `segment.ms` bounds how late a record is deleted or compacted. Kafka 3 accepts any timestamp in
+/// the future by default, and its producers may rely on that.
 const EFFECTIVE: [&str; 12] = [
     "cleanup.policy",
     "compression.type",
@@ -78,7 +79,7 @@ const KEEPING: [(&str, &str); 3] = [
     ("retention.ms", "-1"),
 ];
 
-/// These decide when compaction may remove a record.
+/// Topic configs that decide when compaction may remove a record.
 const COMPACTING: [&str; 2] = ["delete.retention.ms", "min.compaction.lag.ms"];
 
 const MIN_INSYNC: &str = "min.insync.replicas";

@@ -19,7 +19,7 @@ pub(crate) struct Cache {
 const GENERATION_BYTES: usize = 512 << 10;
 /// A parsed schema takes about this many times its text.
 const PARSED_FACTOR: usize = 10;
-/// Also the shortest text has a parsed form of some size.
+/// The least size that an entry counts as, because even the shortest text has a parsed form.
 const MIN_ENTRY_BYTES: usize = 1 << 10;
 
 impl Cache {

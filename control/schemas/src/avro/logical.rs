@@ -81,7 +81,7 @@ impl Temporal {
         }
     }
 
-    /// The reverse of [`Self::print`]. `None` also if the text is more precise than the unit.
+    /// Parses the text that [`Self::print`] writes. `None` also if the text is more precise than the unit.
     pub fn parse(self, text: &str) -> Option<i64> {
         let civil = |text: &str| Some(text.parse::<DateTime>().ok()?.duration_since(EPOCH));
         let since_epoch = match self.form {

@@ -9,7 +9,7 @@ use crate::value::{Number, Value, write_string};
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Style {
     Stored,
-    /// Also sorts aliases, properties and the members of their values. Docs and defaults stay.
+    /// Like `Stored`, but sorts aliases, properties and the members of their values. Docs and defaults stay.
     Normalized,
 }
 

@@ -12,11 +12,11 @@ pub(super) struct Record<'a>(pub BTreeMap<u32, (&'a Member, Vec<Datum<'a>>)>);
 #[derive(Clone, PartialEq, PartialOrd)]
 pub(super) enum Datum<'a> {
     Bool(bool),
-    /// Also the number of an enum's value.
+    /// An integer, or the number of an enum's value.
     Integer(i128),
     Float(f32),
     Double(f64),
-    /// Also a string.
+    /// Bytes or a string.
     Bytes(&'a [u8]),
     /// A singular message that occurs several times is the merge of all its parts.
     Message(Vec<&'a [u8]>),

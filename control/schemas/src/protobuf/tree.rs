@@ -84,7 +84,7 @@ pub(super) struct Ranges {
 #[derive(Clone)]
 pub(super) enum Range {
     Number(i32),
-    /// Both ends are included.
+    /// A range of numbers that includes both ends.
     Span(i32, i32),
     Name(Name),
 }

@@ -16,7 +16,7 @@ pub(super) struct Types {
     pub messages: Vec<MessageType>,
     pub enums: Vec<EnumType>,
     pub names: BTreeMap<Arc<str>, Kind>,
-    /// By their full names.
+    /// The extensions, by their full names.
     pub extensions: BTreeMap<Arc<str>, Member>,
     /// The full names of the extensions, by the extended message and their number.
     pub extended: BTreeMap<(MessageId, u32), Arc<str>>,
@@ -217,7 +217,7 @@ impl Types {
         &self.files[self.files.len() - 1]
     }
 
-    /// These types, and then the built-in ones.
+    /// The schema's types, and then the built-in ones.
     pub(super) fn layers(&self) -> impl Iterator<Item = &Types> {
         std::iter::once(self).chain(self.builtin)
     }

@@ -37,7 +37,7 @@ impl ReuseSpace {
         }
     }
 
-    /// The same limit, for the bytes in this counter.
+    /// Keeps the limit, and counts the waiting bytes in `waiting_bytes`.
     pub fn counted_in(self, waiting_bytes: Arc<AtomicU64>) -> ReuseSpace {
         ReuseSpace {
             waiting_bytes,

@@ -102,7 +102,8 @@ impl State {
         trash::unlink_later(self.end_all_reuse(), 0);
     }
 
-    /// The same, but the caller removes the files of the spares.
+    /// Ends all reuse of the blocks of deleted segments. Returns the files of the spares, which the caller
+    /// removes.
     #[must_use]
     pub(crate) fn end_all_reuse(&mut self) -> Vec<PathBuf> {
         self.spares.fill = None;

@@ -35,7 +35,7 @@ pub(super) struct Work {
     step: Step,
 }
 
-/// Its result.
+/// The result of a [`Work`].
 #[derive(Debug)]
 pub(super) struct Worked(Result<(SecurityContext, Done), GssapiError>);
 

@@ -49,7 +49,7 @@ impl ScramClient {
         }
     }
 
-    /// The same for a delegation token: its id is the user, and its HMAC the password.
+    /// Authenticates with a delegation token: its id is the user, and its HMAC the password.
     pub fn with_token(mut self) -> ScramClient {
         self.first.push_str(",tokenauth=true");
         self

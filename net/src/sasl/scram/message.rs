@@ -7,7 +7,7 @@ use crate::sasl::name::decode_name;
 pub(super) struct ClientFirst<'a> {
     /// `n,[a=user],`
     pub header: &'a str,
-    /// The rest, which the proofs cover.
+    /// The message without its header. The proofs cover this part.
     pub bare: &'a str,
     pub user: String,
     pub nonce: &'a str,

@@ -14,7 +14,7 @@ use crate::bucket::{BucketError, OpenError};
 
 /// How long a request waits for one of the others to end.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(60);
-/// They only resolve host names.
+/// The most blocking threads, which only resolve host names.
 const BLOCKING_THREADS_MAX: usize = 2;
 
 pub(super) struct Lane {

@@ -94,7 +94,7 @@ impl Files {
             .collect())
     }
 
-    /// Also removes the folders that become empty, as a bucket has none.
+    /// Deletes the objects, and the folders that become empty, as a bucket has none.
     pub(super) fn delete(&self, keys: &[String]) -> Result<(), BucketError> {
         let mut changed = Vec::new();
         for key in keys {

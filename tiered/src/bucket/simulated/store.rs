@@ -21,7 +21,7 @@ pub struct SimulatedBucket(Arc<Mutex<State>>);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Held {
     All,
-    /// Also a write of a manifest that lacks its condition.
+    /// Conditional writes, and writes of a manifest that lack their condition.
     ConditionalPuts,
     Deletes,
 }

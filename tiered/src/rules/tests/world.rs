@@ -24,7 +24,7 @@ pub struct FakeLog {
     /// The leader epoch of all records.
     pub epoch: i32,
     pub confirmed: Option<RemotePart>,
-    /// By their ends.
+    /// The time at which each segment was closed, by its end offset.
     pub closed: BTreeMap<i64, Timestamp>,
     active_since: Option<Timestamp>,
 }

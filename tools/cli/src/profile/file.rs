@@ -19,7 +19,7 @@ pub struct ProfileFile {
 }
 
 impl ProfileFile {
-    /// By its name, or by a path.
+    /// Opens a profile by its name or by its path.
     pub fn open(name: &str) -> Result<ProfileFile, CliError> {
         let path = match folder::parse_name(name) {
             Ok(name) => folder::find(&name)?,

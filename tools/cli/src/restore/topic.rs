@@ -19,7 +19,7 @@ use crate::output::{number, time};
 pub const TOPICS_AT_ONCE: usize = 8;
 
 const CLEANUP_POLICY: &str = "cleanup.policy";
-/// These name brokers of the old cluster.
+/// Topic configs that name brokers of the old cluster.
 const THROTTLES: [&str; 2] = [
     "leader.replication.throttled.replicas",
     "follower.replication.throttled.replicas",

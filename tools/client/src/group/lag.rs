@@ -75,7 +75,7 @@ impl Cluster {
     }
 }
 
-/// Also returns those topics of the group that exist, and that the client may describe.
+/// The progress of a group, and its topics that exist, and that the client may describe.
 async fn progress(
     cluster: &Cluster,
     group: &Group,

@@ -28,7 +28,7 @@ pub struct GroupLag {
     /// The existing partitions that the group reads, without the members of a share group. The lag is `None` while a partition has
     /// no leader.
     pub partitions: Vec<PartitionLag>,
-    /// Its members also read topics that the client may not describe, and `partitions` lacks those.
+    /// The group's members also read topics that the client may not describe, and `partitions` lacks those.
     pub has_hidden_topics: bool,
 }
 

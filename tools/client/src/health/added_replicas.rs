@@ -83,7 +83,8 @@ impl AddedReplicas {
         added
     }
 
-    /// The other partitions keep their state: their moves may have begun after the reassignments were listed.
+    /// Takes the state of partitions that are short of replicas from `newer`. The other partitions keep their
+    /// state: their moves may have begun after the reassignments were listed.
     fn refresh_short_partitions(&self, topics: &mut [Topic], newer: &[Topic]) {
         for topic in topics.iter_mut().filter(|topic| self.is_short(topic)) {
             let Ok(found) = newer.binary_search_by(|newer| newer.name.cmp(&topic.name)) else {

@@ -84,12 +84,12 @@ pub struct Directory {
 }
 
 impl Directory {
-    /// It soon refuses records, or does so already.
+    /// Whether the directory rejects records, or soon will.
     pub fn is_full(&self) -> bool {
         self.space.is_some_and(|(free, _)| free < FULL_BYTES)
     }
 
-    /// It is not full, but needs space soon.
+    /// Whether the directory is not full yet, but needs space soon.
     pub fn is_low(&self) -> bool {
         self.space
             .is_some_and(|(free, total)| (FULL_BYTES..total / 100 * LOW_PERCENT).contains(&free))

@@ -12,7 +12,7 @@ use crate::{Partition, Topic};
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct Verdict {
-    /// That of the worst reason.
+    /// The status of the worst reason.
     pub status: Status,
     /// The worst first.
     pub reasons: Vec<Reason>,
@@ -415,7 +415,8 @@ fn refusal(seen: &Observation) -> Option<String> {
     }
 }
 
-/// Also brokers that only the replicas of a partition name: older clusters do not list fenced brokers.
+/// The brokers that are down, including brokers that only the replicas of a partition name: older clusters do
+/// not list fenced brokers.
 fn down_brokers(seen: &Observation) -> BTreeSet<i32> {
     let partitions = seen.topics.iter().flat_map(|topic| &topic.partitions);
     let replicas = partitions.flat_map(|partition| &partition.replicas);

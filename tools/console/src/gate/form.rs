@@ -12,7 +12,7 @@ use crate::fields::Fields;
 
 /// A record of 1 MiB, all of whose bytes are escaped.
 pub const FORM_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// For those who have not logged in.
+/// The largest form of a user who has not logged in.
 pub const SMALL_FORM_BYTES_MAX: usize = 16 * 1024;
 /// For all forms together, beyond their first [`SMALL_FORM_BYTES_MAX`].
 pub const ROOM_BYTES: usize = 8 * FORM_BYTES_MAX;

@@ -15,7 +15,7 @@ pub struct Request {
     /// Below the console's address.
     pub path: String,
     pub head: Parts,
-    /// It arrives only while the gate reads it, so a stranger's body takes no memory.
+    /// The body arrives only while the gate reads it, so a stranger's body takes no memory.
     pub body: BoxStream<'static, io::Result<Bytes>>,
     pub browser: Browser,
 }
@@ -25,9 +25,9 @@ pub struct Request {
 pub struct Browser {
     pub address: SocketAddr,
     pub is_encrypted: bool,
-    /// Its certificate, followed by the issuers. It has proved that it has the key.
+    /// The browser's certificate, followed by the issuers. The browser has proved that it has the key.
     pub certificates: Vec<CertificateDer<'static>>,
-    /// It has what the admin port's own user or certificates demand.
+    /// The browser has passed the admin port's own check of a user or a certificate.
     pub has_passed_guard: bool,
 }
 

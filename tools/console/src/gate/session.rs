@@ -103,7 +103,7 @@ impl Session {
         }
     }
 
-    /// Also ends its running requests.
+    /// Ends the session and its running requests.
     pub fn end(&self) {
         self.has_ended.set(true);
         self.cluster.take();

@@ -179,7 +179,7 @@ impl Queues {
         self.turns.get(&broker)?.ready_at
     }
 
-    /// So many further records can fill a batch.
+    /// The fewest further records that can fill a batch.
     pub fn records_to_fill(&self) -> u32 {
         self.batching.batch_records - self.fullest.max(self.open_records(self.sticky.0))
     }
@@ -368,7 +368,8 @@ mod tests {
         assert_eq!(shapes(&queues.take(2, ms(6))), [(12, 0, 1)]);
     }
 
-    /// Otherwise the load would stay below its rate when a connection has fewer partitions than a request may have batches.
+    /// Breaks in production: the load would stay below its rate when a connection has fewer partitions than a
+    /// request may have batches.
     #[test]
     fn a_burst_is_sent_whole_whatever_the_number_of_partitions() {
         let mut queues = queues(5);

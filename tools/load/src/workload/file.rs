@@ -26,7 +26,7 @@ pub enum KeyDistributor {
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Content {
-    /// So many values, which begin with random bytes and end with zeros.
+    /// A pool of `count` values, which begin with random bytes and end with zeros.
     Randomized {
         count: usize,
         random_bytes: usize,
@@ -48,7 +48,7 @@ pub struct Workload {
     /// For each subscription.
     pub consumers: usize,
     pub producers: usize,
-    /// Of all producers together. 0: the highest that the brokers keep.
+    /// Records per second of all producers together. 0: the highest that the brokers keep.
     pub rate: f64,
     pub backlog_bytes: u64,
     pub drain_ratio: f64,

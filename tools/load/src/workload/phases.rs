@@ -1,4 +1,4 @@
-//! What changes while a workload runs: the rate of a search, and the pause that builds a backlog.
+//! The phases of a running workload: the rate of a search, and the pause that builds a backlog.
 
 use std::time::Duration;
 

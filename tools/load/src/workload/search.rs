@@ -49,7 +49,7 @@ impl Search {
 mod tests {
     use super::*;
 
-    /// Otherwise the result would show the search, and not the broker.
+    /// Breaks in production: the result would show the search, and not the broker.
     #[test]
     fn the_rate_settles_at_the_capacity_also_after_a_stall() {
         for capacity in [500, 30_000, 2_000_000] {

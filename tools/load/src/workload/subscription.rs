@@ -47,7 +47,7 @@ pub struct Subscription {
     pub group: String,
     /// By partition. The topic is new, so they begin at 0.
     pub places: Vec<Rc<Place>>,
-    /// Of each member that is ready to fetch.
+    /// The generation of each member. `None` until the member is ready to fetch.
     pub generations: RefCell<Vec<Option<i32>>>,
 }
 

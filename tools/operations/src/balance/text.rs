@@ -20,7 +20,7 @@ pub fn mode(mode: BalanceMode) -> &'static str {
     }
 }
 
-/// What the balancer does with these settings.
+/// Describes what the balancer does with these settings.
 pub fn duty(settings: &BalanceSettings) -> String {
     let dead = units::shortest(settings.dead.as_millis() as u64, Unit::Milliseconds);
     let healing = format!(

@@ -15,16 +15,17 @@ use super::text::{self, capped};
 use crate::number::counted;
 use crate::{Style, listed};
 
-/// So many different problems of one kind are shown. Of the others, only the topics are named.
+/// The most problems of one kind that are shown. For further problems, only the topics are named.
 const CAUSES_MAX: usize = 3;
 
-/// Its texts may quote the source, so they are escaped where they are shown.
+/// A problem or remark about a link, as shown to the user. Its texts may quote the source, so they are
+/// escaped where they are shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
     pub style: Style,
     pub title: String,
     pub details: Vec<String>,
-    /// It has its commands between backticks.
+    /// Advice for the user, with commands between backticks.
     pub remedy: Option<String>,
 }
 

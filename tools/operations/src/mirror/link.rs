@@ -13,7 +13,8 @@ use crate::addresses::Addresses;
 use crate::number::counted;
 use crate::{Answer, Context, Error, OPERAND, Parsed, listed, request};
 
-/// So many of the longest names fit into a request. After a failover, all topics of a cluster may have diverged.
+/// This many topic names of the greatest length fit into a request. After a failover, all topics of a cluster
+/// may have diverged.
 const TOPICS_PER_REQUEST: usize = 500;
 
 request! {

@@ -62,7 +62,7 @@ pub struct Transition {
 pub enum Progress {
     Done,
     Waiting,
-    /// These topics only copy again.
+    /// Topics whose promotion was cancelled, so that they are mirrors again.
     Cancelled(Vec<String>),
     /// The status lacks these topics, which the user has named.
     Missing(Vec<String>),

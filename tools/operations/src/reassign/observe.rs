@@ -30,7 +30,7 @@ struct Stored {
     sizes: Sizes,
     /// None of its online directories takes new replicas.
     is_cordoned: bool,
-    /// Of the directories that take new replicas.
+    /// Free space of the directories that take new replicas.
     free_bytes: Option<u64>,
 }
 

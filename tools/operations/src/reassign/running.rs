@@ -11,7 +11,8 @@ use crate::balance;
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct Running {
-    /// Also all that the balancer does not confirm as its own, such as those of topics that the user may not describe.
+    /// The moves of operators, and all other moves that the balancer does not confirm as its own, such as
+    /// those of topics that the user may not describe.
     pub of_operators: BTreeMap<Key, Ongoing>,
     /// With the replicas before the move.
     pub of_balancer: BTreeMap<Key, Vec<i32>>,

@@ -135,7 +135,7 @@ impl Overview {
         table
     }
 
-    /// It has a column for the goal only while the balancer moves a partition.
+    /// The table of moves. It has a column for the goal only while the balancer moves a partition.
     pub fn moves_table(&self) -> Table {
         let has_goals = self.moves.iter().any(|moved| moved.goal.is_some());
         self.table_of_moves(has_goals.then_some("GOAL"))

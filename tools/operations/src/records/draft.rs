@@ -65,7 +65,7 @@ pub fn header_lines(record: &Record<'_>) -> String {
     Vec::from_iter(lines).join("\n")
 }
 
-/// The reverse of [`header_lines`].
+/// Parses the text that [`header_lines`] writes.
 pub fn parse_header_lines(text: &str) -> Vec<Header> {
     let header = |line: &str| match line.split_once('=') {
         Some((name, value)) => Header::new(unescape(name), Some(unescape(value))),

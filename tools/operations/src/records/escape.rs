@@ -51,7 +51,7 @@ pub fn hex(bytes: &[u8]) -> String {
     letters.skip(1).collect()
 }
 
-/// The reverse of [`hex`]. White space may stand between any two bytes.
+/// Parses the text that [`hex`] writes. White space may stand between any two bytes.
 pub fn parse_hex(text: &str) -> Option<Vec<u8>> {
     let pairs = text.split_whitespace().flat_map(|word| word.as_bytes().chunks(2));
     pairs.map(hex_byte).collect()

@@ -145,7 +145,7 @@ enum Place {
 /// A byte of compact JSON.
 struct Kept {
     byte: u8,
-    /// Its position in the original.
+    /// The byte's position in the original text.
     at: usize,
     place: Place,
 }
@@ -191,7 +191,7 @@ fn compacted(text: &[u8], start: Place) -> Option<Vec<u8>> {
     (is_json && has_structure && bytes != text).then_some(bytes)
 }
 
-/// The reverse of [`types::printable::line`], which leaves a backslash as it is.
+/// Resolves the escapes of [`types::printable::line`], which leaves a backslash as it is.
 fn resolve_escapes(text: &str) -> String {
     let mut parts = text.split('\\');
     let mut resolved = parts.next().unwrap_or_default().to_owned();

@@ -21,7 +21,8 @@ const BYTES_MAX: usize = 4 << 20;
 /// Direct and indirect references of one schema, and their bytes.
 const REFERENCES_MAX: usize = 1000;
 const REFERENCED_BYTES_MAX: usize = 32 << 20;
-/// Then the registry is asked again: it may have got the schema, or a leader.
+/// A failed lookup is remembered this long. Then the registry is asked again: it may have got the schema, or
+/// a leader.
 const FAILURE_LIFE: Duration = Duration::from_secs(30);
 
 /// A schema, or the reason why it cannot be used.

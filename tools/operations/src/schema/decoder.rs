@@ -155,9 +155,9 @@ impl Decoder {
         is_ambiguous && (!self.catalog.may_be_of_keys(key.schema) || is_unfit())
     }
 
-    /// The reverse of [`Decoder::decode`]: new bytes for the key or the value of a record, with the same schema and the same message
-    /// of Protobuf. The new bytes carry the schema id or guid in the same way as the record.
-    /// An error message has no subject: the caller puts "the key" or "the value" before it.
+    /// Encodes `json` as the new key or value of a record, with the same schema and the same message of
+    /// Protobuf. The new bytes carry the schema id or guid in the same way as the record. An error message
+    /// has no subject: the caller puts "the key" or "the value" before it.
     pub fn encode_like(&self, record: &Record<'_>, side: Side, json: &str) -> Result<Vec<u8>, String> {
         let frame = self.frames(record)[side as usize].take();
         let (

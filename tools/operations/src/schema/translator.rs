@@ -57,7 +57,7 @@ pub struct Translation {
 struct Found {
     id: i32,
     place: Place,
-    /// Its subject in the destination's registry.
+    /// The schema's subject in the destination's registry.
     subject: String,
     evidence: Evidence,
     /// A key of eight bytes has not decoded. Such keys are then numbers, also those that decode by chance.

@@ -33,7 +33,8 @@ fn parse(mut words: impl Iterator<Item = String>) -> Asked {
 mod tests {
     use super::*;
 
-    /// Otherwise `cargo test -- --test-threads 1` would look for a scenario called 1, and run none.
+    /// Breaks in production: `cargo test -- --test-threads 1` would look for a scenario called 1, and run
+    /// none.
     #[test]
     fn the_value_of_an_option_is_no_name() {
         let asked = |line: &str| parse(line.split(' ').map(str::to_owned));

@@ -11,7 +11,8 @@ const PANICS: u64 = 41;
 const DIFFERS: u64 = 51;
 const ENDLESS: u64 = 52;
 
-/// Its bug is the first seed that fails with it. That seed is slow, so that later ones fail earlier.
+/// A scenario whose bug is a number: the first seed that fails with it. That seed is slow, so that later ones
+/// fail earlier.
 struct Toy<const SEED_MAX_MS: u64>;
 type LongTimeout = Toy<600_000>;
 
@@ -62,7 +63,7 @@ fn a_hunt_names_the_lowest_seed() {
     assert_eq!(find::<LongTimeout>(30, 30), Hunted::Missed);
 }
 
-/// Otherwise a real bug that only a hunt meets would stay unknown.
+/// Breaks in production: a real bug that only a hunt meets would stay unknown.
 #[test]
 fn a_hunt_reports_a_seed_that_fails_without_the_bug() {
     assert_eq!(

@@ -35,7 +35,7 @@ pub(super) struct ConfigFindings {
 /// The result of [`super::sync_access`].
 #[derive(Debug, Default)]
 pub struct AccessOutcome {
-    /// These concern the whole link.
+    /// Problems that concern the whole link.
     pub problems: Vec<TopicProblem>,
     pub omissions: Vec<Omission>,
     /// The ACLs and quotas that can be copied are those of the source.

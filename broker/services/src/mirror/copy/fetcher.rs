@@ -18,7 +18,8 @@ use super::session::SourceKey;
 
 mod connection;
 
-/// It ends when it has no partition left, or when its connection fails. A fetch costs nothing for a partition without news.
+/// Fetches partitions from one broker of the source. It ends when it has no partition left, or when its
+/// connection fails. A fetch costs nothing for a partition without news.
 pub(super) struct Fetcher {
     pub address: String,
     /// Among the connections to that address. Each partition begins on number 0.

@@ -21,7 +21,7 @@ use super::led_mirrors::led_epoch;
 use super::link::Link;
 use super::log;
 
-/// Both end the entry that has submitted them.
+/// A change that a partition requests from the controller. Either kind ends the entry that has submitted it.
 #[derive(Clone, Copy)]
 pub(super) enum ControllerChange {
     Epochs(LeaderEpoch),

@@ -19,7 +19,8 @@ pub type Fingerprint = [u8; 32];
 /// A user, and all that the check has relied on.
 pub struct AuthenticatedUser {
     pub principal: Principal,
-    /// They are replaced whenever a listener's users, mechanisms or keys change.
+    /// The listeners' authentication settings, which are replaced whenever a listener's users, mechanisms or
+    /// keys change.
     pub entrances: Arc<Entrances>,
     /// The user's stored key.
     pub scram: Option<(ScramHash, Bytes)>,

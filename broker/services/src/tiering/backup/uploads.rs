@@ -15,7 +15,8 @@ use super::task::SaveError;
 /// One for each broker.
 #[derive(Default)]
 pub struct UploadsSaver {
-    /// They stay when another broker leads them, and leave with their topics.
+    /// The partitions that are recorded in the bucket. They stay when another broker leads them, and leave
+    /// with their topics.
     saved: BTreeSet<TopicIdPartition>,
     saved_at: Option<Instant>,
 }

@@ -150,8 +150,9 @@ impl Recovery<'_> {
         self.change(Change::AtTieredEnd { start, part, indexes }).await
     }
 
-    /// Also for a log that has the tiered end: it may lack a later marker. A mirror copies the markers from its source, because one of
-    /// its own would take an offset of the source.
+    /// Appends markers for the transactions that are open below the tiered end. Even a log that reaches this
+    /// end may lack a later marker. A mirror copies the markers from its source, because one of its own would
+    /// take an offset of the source.
     async fn end_transactions(&self, manifest: &Manifest) -> Result<(), RecoveryError> {
         let log = &self.partition.log;
         let open = markers::open_below(log, manifest.end);

@@ -21,7 +21,7 @@ enum Content {
     Records,
     Commit,
     Abort,
-    /// Such as a marker that compaction has emptied.
+    /// Any other control batch, such as a marker that compaction has emptied.
     OtherControl,
 }
 

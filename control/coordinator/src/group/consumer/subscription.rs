@@ -19,7 +19,8 @@ pub(super) fn topic_ids(
     names.filter_map(|name| image.topic_id(name)).collect()
 }
 
-/// Those of `topics` that exist, and that the member subscribes to. A member has far fewer topics than its pattern matches.
+/// The topics among `topics` that exist and that the member subscribes to. A member has far fewer topics than
+/// its pattern matches.
 pub(in crate::group) fn subscribed_among<'a>(
     group: &ConsumerGroup,
     member: &ConsumerMember,

@@ -62,12 +62,12 @@ pub struct ConsumerMember {
 
 #[derive(Copy, Clone, Debug, PartialEq, Eq, Default)]
 pub enum MemberState {
-    /// It has what its target had at its epoch.
+    /// The member has the target assignment of its epoch.
     #[default]
     Stable,
-    /// It must give up partitions before it gets others.
+    /// The member must give up partitions before it gets others.
     UnrevokedPartitions,
-    /// It waits for partitions that others still have.
+    /// The member waits for partitions that other members still own.
     UnreleasedPartitions,
     /// Written by a newer version.
     Unknown,

@@ -12,9 +12,9 @@ use crate::group::record::TopicPartitions;
 pub(in crate::group) struct Worker {
     pub(in crate::group) id: Arc<str>,
     pub(in crate::group) process_id: String,
-    /// Its tasks so far.
+    /// The tasks that the member has so far.
     pub(in crate::group) assigned: TopicPartitions,
-    /// How much of their state it has on its disk.
+    /// How much of each task's state the member has on its disk.
     pub(in crate::group) offsets: TaskOffsets,
 }
 

@@ -63,7 +63,7 @@ pub(in crate::group) fn by_role(tasks: &TopicPartitions) -> [TaskIds; 3] {
     })
 }
 
-/// The reverse of [`by_role`].
+/// Merges the lists of active, standby and warm-up tasks into one map. The reverse of [`by_role`].
 pub(in crate::group) fn by_key(by_role: [&TaskIds; 3]) -> TopicPartitions {
     let mut tasks = TopicPartitions::new();
     for (role, listed) in Role::ALL.into_iter().zip(by_role) {

@@ -99,7 +99,7 @@ impl Consumer {
         answer.error_code
     }
 
-    /// Its last words.
+    /// The heartbeat with which the consumer leaves its group.
     pub(super) fn leaving(&self) -> ConsumerGroupHeartbeatRequest {
         ConsumerGroupHeartbeatRequest {
             member_epoch: -1,

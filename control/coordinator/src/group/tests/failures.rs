@@ -113,7 +113,7 @@ fn a_rebalance_discards_an_uncommitted_assignment() {
     host.sync_all(&ids, 2);
 }
 
-/// The same, but the old assignment commits while the next generation already waits for its own.
+/// An obsolete assignment commits while the next generation already waits for its own.
 #[test]
 fn an_old_assignment_does_not_apply_to_the_next_generation() {
     let mut host = TestHost::new();

@@ -35,7 +35,7 @@ pub(super) struct TestHost {
     pub(super) committed_count: usize,
     answers: BTreeMap<Token, Response>,
     pub(super) image: Arc<ClusterImage>,
-    /// Those of all clients.
+    /// The topics that every client may see.
     pub(super) visible_topics: VisibleTopics,
     /// Off in tests that count, because the checks walk everything.
     pub(super) checks_invariants: bool,

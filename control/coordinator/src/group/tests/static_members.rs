@@ -201,8 +201,8 @@ fn a_rebalance_can_start_during_a_replacement() {
     assert_eq!(host.state(), "CompletingRebalance");
 }
 
-/// The same while other members are missing: the restarted member waits for them, although its replacement
-/// commits.
+/// A rebalance starts during a replacement, while other members are missing. The restarted member waits for
+/// them, although its replacement commits.
 #[test]
 fn a_replaced_member_waits_for_the_rebalance() {
     let mut host = TestHost::new();

@@ -127,7 +127,7 @@ impl TestHost {
         self.streams_heartbeat_with(request, settings()).0
     }
 
-    /// Also returns the topics that the broker has to create.
+    /// Sends a heartbeat. Returns the response, and the topics that the broker has to create.
     fn streams_heartbeat_with(
         &mut self,
         request: StreamsGroupHeartbeatRequest,

@@ -50,8 +50,9 @@ impl<'a> Draft<'a> {
         })
     }
 
-    /// The other replicas still have the removed records, so they are neither in sync nor eligible until they have truncated, too.
-    /// The new epoch makes consumers validate their positions.
+    /// Records that the leader has truncated its log. The other replicas still have the removed records, so
+    /// they are neither in sync nor eligible until they have truncated, too. The new epoch makes consumers
+    /// validate their positions.
     pub(super) fn truncated(&mut self, led: LedPartition) -> Result<NamedResult<()>, ApiError> {
         let topic = self.check_leader(led)?;
         self.records.push(Record::from(PartitionChangeRecord {

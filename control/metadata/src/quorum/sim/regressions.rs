@@ -473,8 +473,8 @@ fn voters_change_one_at_a_time() {
     assert_eq!(lab.change(remove(2)), Some(Err(ChangeError::NotReady)));
 }
 
-/// Others may have records that it had not synced. The same offsets of the same epoch would then hold two
-/// different records.
+/// Followers may have records that the restarted leader had not synced. The same offsets of the same epoch
+/// would then hold two different records.
 #[test]
 fn restarted_leader_needs_a_new_epoch() {
     let mut begun = start(&[1, 2, 3], &[1, 2]);

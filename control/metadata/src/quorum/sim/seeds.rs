@@ -79,7 +79,8 @@ impl Simulation for Quorum {
     }
 }
 
-/// Otherwise the cluster's metadata would differ between brokers, or acknowledged changes would be lost.
+/// Breaks in production: the cluster's metadata would differ between brokers, or acknowledged changes would
+/// be lost.
 #[test]
 fn nothing_committed_is_ever_lost_or_changed() -> ExitCode {
     seeds::run::<Quorum>()

@@ -27,7 +27,7 @@ const ID_BYTES_MAX: usize = 255;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Offer {
     pub id: String,
-    /// Otherwise `id` is a proposal for a new cluster.
+    /// Whether the cluster has its id. If not, `id` is a proposal for a new cluster.
     pub is_settled: bool,
     pub leader: Option<BrokerId>,
     /// In the order of their ids.

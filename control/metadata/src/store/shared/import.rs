@@ -36,7 +36,7 @@ struct Content {
     /// The offset at which the last move has continued the log here, and its key.
     moved: Option<(Offset, KeyValue)>,
     head: Option<(Head, KeyValue)>,
-    /// It has a log that has not ended.
+    /// The store has a log that has not ended.
     is_active: bool,
 }
 

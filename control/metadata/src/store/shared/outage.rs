@@ -6,9 +6,9 @@ use crate::store::kv::{Outcome, Rejection, StoreError, Transaction};
 /// Why the store accepts no writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Outage {
-    /// It does not answer, or has no majority.
+    /// The store does not answer, or has no majority.
     Unavailable(String),
-    /// It answers, but is full or gives us no permission. Only a successful write ends this state.
+    /// The store answers, but is full or gives us no permission. Only a successful write ends this state.
     WritesRejected(String),
 }
 

@@ -43,7 +43,7 @@ enum Settled {
 
 /// The result of an append, read from the store.
 enum Found {
-    /// It succeeded. Has the head's version if this member still leads.
+    /// The append succeeded. Has the head's version if this member still leads.
     Happened(Option<Version>),
     /// The log is unchanged.
     Nothing,

@@ -29,7 +29,7 @@ fn overrides(pairs: Pairs<'_>) -> Overrides {
     owned.collect()
 }
 
-/// These overrides, and those that every mirror has.
+/// The overrides in `pairs`, plus the overrides that every mirror has.
 fn pinned(pairs: Pairs<'_>) -> Overrides {
     let defaults = [
         ("cleanup.policy", "delete"),

@@ -196,7 +196,7 @@ fn cancelled(place: &Place) -> String {
     format!("the decommission of {place} was cancelled, or {or}")
 }
 
-/// What standard error has been told.
+/// The progress and the obstacles that have been printed to standard error.
 struct Notes {
     bar: Progress,
     /// The replicas at the start.

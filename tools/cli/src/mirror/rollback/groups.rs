@@ -24,11 +24,12 @@ pub struct LocalGroup {
 #[derive(Default)]
 pub struct GroupsOutcome {
     pub translated: Vec<String>,
-    /// These will process some records again.
+    /// Groups that will process some records again.
     pub repeating: BTreeSet<String>,
-    /// These were reset here to an offset that they have passed in the old cluster, and keep that one.
+    /// Groups that were reset here to an offset that they have passed in the old cluster. They keep the old
+    /// cluster's offset.
     pub skipping: BTreeSet<String>,
-    /// These need another run.
+    /// Groups that need another run.
     pub unfinished: Vec<String>,
 }
 

@@ -121,7 +121,8 @@ fn left_bytes(status: &Status) -> u64 {
     running.fold(status.planned.bytes, u64::saturating_add)
 }
 
-/// It is planned when the user asks, and shared for some seconds, so that sorting its table does not plan again.
+/// The page with the balancer's preview. The plan is made when the user asks, and is shared for some seconds,
+/// so that sorting its table does not plan again.
 pub async fn preview(visit: &Visit) -> Outcome {
     let preview = recent::required::<Preview>(visit).await.result.clone()?;
     let status = &preview.0.value;

@@ -76,7 +76,8 @@ pub async fn elect_leaders(visit: &Visit) -> Outcome {
     Ok(Reply::done(Link::to("balance"), text, command, answer.json))
 }
 
-/// These commands send several requests. A browser that leaves must not stop them between the throttle and the moves.
+/// Runs a command of several requests in a task of its own. A browser that leaves must not stop them between
+/// the throttle and the moves.
 async fn run_to_the_end<O: Operation + 'static>(
     visit: &Visit,
     command: O,

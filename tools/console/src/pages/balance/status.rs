@@ -74,7 +74,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     Ok(page.summary(summary).actions(actions).tabs(tabs()).live().into())
 }
 
-/// Also returns the measures that are uneven.
+/// The table of brokers, and the measures that are uneven.
 fn brokers_table(visit: &Visit, status: &Overview, activity: &Activity) -> (Markup, Vec<&'static str>) {
     let brokers = &status.brokers;
     let flow = |broker: &Broker| {

@@ -49,7 +49,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     Ok(page.live().into())
 }
 
-/// Also that of topics which the user may not see.
+/// Whether any broker reports traffic, including traffic of topics that the user may not see.
 fn has_traffic(survey: &Survey) -> bool {
     let mut intervals = survey.reports().iter().flat_map(|broker| &broker.report.history);
     intervals.any(|interval| interval.bytes_in > 0 || interval.bytes_out > 0)

@@ -13,7 +13,7 @@ use crate::visit::Visit;
 pub struct Listing {
     pub extent: Extent,
     pub direction: Direction,
-    /// Its rows are in the order of the page.
+    /// The rows that were found, in the order of the page.
     pub found: Found,
     /// Rows that the script shows already, from earlier requests of the same search.
     pub earlier_rows: usize,

@@ -143,7 +143,7 @@ impl Query {
         self.fields.has("ignore-case") || !self.fields.has("text")
     }
 
-    /// The same question to another route, without a cursor.
+    /// A link that sends this query to the route `path`, without a cursor.
     pub fn link(&self, path: &'static str) -> Link {
         self.link_with(path, &KEPT)
     }

@@ -147,7 +147,7 @@ impl Suspects {
         }
     }
 
-    /// Both second readings have reached the end of the common range.
+    /// Call this when the second reading of each cluster has reached the end of the common range.
     pub fn handle_range_end(&mut self) {
         self.keys.retain(|_, both| {
             let is_undecided = both.iter().zip(&self.open).any(|(last, open)| {

@@ -23,7 +23,7 @@ pub struct Difference {
     pub topic: Option<String>,
     pub partition: Option<i32>,
     pub group: Option<String>,
-    /// It also names the topic, the partition and the group.
+    /// A description of the difference, which names the topic, the partition and the group.
     pub text: String,
 }
 

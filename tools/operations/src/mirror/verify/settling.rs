@@ -18,7 +18,7 @@ pub enum Subject {
         topic: String,
         partition: i32,
     },
-    /// Its value is 1 if the cluster has it.
+    /// An ACL, whose value is 1 if the cluster has it.
     Acl(String),
 }
 

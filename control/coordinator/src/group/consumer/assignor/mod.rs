@@ -18,7 +18,7 @@ pub(in crate::group) struct Subscriber {
     pub(in crate::group) instance_id: Option<String>,
     /// Shared by members with the same subscription.
     pub(in crate::group) topics: Rc<BTreeSet<Uuid>>,
-    /// Its target so far, which assignors can keep.
+    /// The member's current target assignment, which assignors can keep.
     pub(in crate::group) assigned: TopicPartitions,
 }
 

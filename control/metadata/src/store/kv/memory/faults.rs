@@ -73,11 +73,11 @@ impl Faults {
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub(super) enum RequestDelivery {
     Answered,
-    /// It is applied, but the answer is lost.
+    /// The request is applied, but the answer is lost.
     Done,
-    /// It is applied after this delay, without an answer.
+    /// The request is applied after this delay, without an answer.
     Late(Duration),
-    /// It never arrives.
+    /// The request never arrives.
     Dropped,
 }
 

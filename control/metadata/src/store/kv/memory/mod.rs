@@ -20,7 +20,7 @@ use super::{
 use faults::RequestDelivery;
 use world::{NO_SPACE, World};
 
-/// The same as etcd's.
+/// The limits of etcd on a transaction and a value, with leases of any length.
 pub(super) const LIMITS: Limits = Limits {
     steps: 128,
     value_bytes: 1400 << 10,

@@ -14,7 +14,7 @@ pub(super) struct Request {
     body: Vec<u8>,
 }
 
-/// Who may access a new znode.
+/// The clients that may access a new znode.
 #[derive(Copy, Clone)]
 pub(super) enum Acl {
     Anyone,
@@ -147,7 +147,7 @@ impl Request {
     }
 }
 
-/// What a server needs to continue a session. The id of a new one is 0.
+/// The data that a server needs to continue a session. The id of a new session is 0.
 #[derive(Clone, Default)]
 pub(super) struct SessionTicket {
     pub(super) id: i64,
