@@ -40,7 +40,7 @@ pub struct Partition {
     pub tiered_end: Option<i64>,
     /// Closed segments that are not uploaded.
     pub lag_bytes: u64,
-    /// How long the oldest of them has been due.
+    /// How long the oldest closed segment has been due for upload.
     pub lag_ms: u64,
     /// The reason why their upload is delayed.
     pub cause: Option<String>,

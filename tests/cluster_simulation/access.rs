@@ -17,7 +17,7 @@ use uuid::Uuid;
 use crate::model::Model;
 
 pub const TOPIC: &str = "simulated";
-/// For one response.
+/// Timeout for one response.
 const TIMEOUT: Duration = Duration::from_millis(2_000);
 
 /// The leader of each partition, as the client knows it.

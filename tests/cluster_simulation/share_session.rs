@@ -44,7 +44,7 @@ struct Open {
     partitions: BTreeMap<i32, Option<i32>>,
     /// For the next request.
     decided: Vec<Decided>,
-    /// To be accepted when it is too late.
+    /// Records to accept when it is too late.
     late: Vec<(Instant, Decided)>,
 }
 

@@ -3,7 +3,7 @@
 use engine::batch::crc;
 use reactor::sim::Chance;
 
-/// One mutation has up to so many changes. With more, few inputs would pass the first checks.
+/// One mutation has up to this many changes. With more, few inputs would pass the first checks.
 const CHANGES_MAX: usize = 4;
 /// Longest part that is removed or repeated.
 const PART_BYTES_MAX: usize = 64;

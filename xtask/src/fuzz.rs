@@ -100,7 +100,7 @@ fn search(mut targets: Vec<String>, seconds_of: impl Fn(&str) -> u64 + Sync, see
     })
 }
 
-/// Each target runs on one thread.
+/// Number of targets that run at a time. Each target runs on one thread.
 fn lanes() -> usize {
     thread::available_parallelism().map_or(1, usize::from)
 }

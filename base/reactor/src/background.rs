@@ -18,11 +18,13 @@ const THREADS_MAX: usize = 8;
 const QUEUE_MAX: usize = 1024;
 const FULL_RETRY: Duration = Duration::from_millis(1);
 const IDLE_MAX: Duration = Duration::from_secs(10);
-/// Compaction and scrubbing get one thread for so many shards. Their priority does not protect the shards from a container's CPU quota.
+/// Compaction and scrubbing get one thread for this many shards. Their priority does not protect the shards
+/// from a container's CPU quota.
 const SHARDS_PER_UPKEEP_THREAD: usize = 4;
 /// A few, so that one call that waits for a name server does not hold up all others. A guess.
 const FOREIGN_THREADS_MAX: usize = 4;
-/// Each waits for one answer of a name server. A slow name takes up to five, so the names of 25 dead brokers delay no other name.
+/// Each lookup thread waits for one answer of a name server. A slow name takes up to five, so the names of 25
+/// dead brokers delay no other name.
 const LOOKUP_THREADS_MAX: usize = 128;
 /// Each waits for one write or sync that a client waits for, and a disk needs many at a time. A guess.
 const DISK_THREADS_MAX: usize = 32;

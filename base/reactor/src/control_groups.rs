@@ -13,7 +13,7 @@ const MEMBERSHIP: &str = "/proc/self/cgroup";
 /// Most reports of the kernel fit into a page.
 const REPORT_BYTES: usize = 4096;
 
-/// Each list has a group and its parents.
+/// The directories of this process's control groups. Each list has a group and its parents.
 #[derive(Debug)]
 pub(crate) struct ControlGroups {
     membership: String,

@@ -35,7 +35,7 @@ pub(crate) struct DeviceQueue {
     last_write: Instant,
     last_turn_end: Instant,
     running: Vec<Running>,
-    /// In the order of their numbers.
+    /// The waiting requests, in the order of their numbers.
     waiting: VecDeque<Waiting>,
     next_number: u64,
 }

@@ -13,7 +13,7 @@ const TIMEOUT: &str = "--timeout-ms=2000";
 #[derive(Debug, PartialEq, Eq)]
 pub struct TopicAtCursor {
     pub prefix: String,
-    /// The name is that of a mirror's link.
+    /// The cursor is at the name of a mirror link.
     pub is_link: bool,
     /// The flags that name the cluster. `None` if only the shell knows the value of one.
     pub flags: Option<Vec<String>>,

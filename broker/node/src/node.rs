@@ -48,11 +48,11 @@ pub struct Node {
     pub certificates: Arc<Certificates>,
     /// `None`: every client may do everything.
     pub authorizer: Option<Arc<Authorizer>>,
-    /// By which other brokers recognise this one.
+    /// The secret by which other brokers recognise this one.
     pub secret: ClusterSecret,
-    /// To the other brokers' listeners for brokers.
+    /// Connects to the other brokers' listeners for brokers.
     pub connector: Connector,
-    /// To the other brokers' control listeners.
+    /// Connects to the other brokers' control listeners.
     pub control_connector: Connector,
     pub follower_contacts: FollowerContacts,
     pub withheld_cpu: WithheldCpu,

@@ -18,7 +18,7 @@ use super::broker::LocalBroker;
 use super::shards::Shards;
 use super::thread::{self, Content, Job, Target, Wish};
 
-/// All paths of the console begin with it.
+/// The prefix of all paths of the console.
 pub const ROOT: &str = "/console/";
 
 /// More than the server has kept connections, each of which has one request at a time.

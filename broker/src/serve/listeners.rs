@@ -59,7 +59,7 @@ enum State {
 }
 
 impl OpenListeners {
-    /// Opens those of the start's configuration.
+    /// Opens the listeners that the configuration has at the start.
     pub async fn open(
         config: &BrokerConfig,
         certificates: &Arc<Certificates>,

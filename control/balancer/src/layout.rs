@@ -45,7 +45,7 @@ pub enum Availability {
     Silent,
     /// The broker is fenced or stopping.
     Down,
-    /// None of its log directories takes new replicas.
+    /// None of the broker's log directories takes new replicas.
     Cordoned,
     /// The broker has been down for so long that nothing waits for it.
     Dead,

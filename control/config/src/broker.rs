@@ -29,9 +29,9 @@ pub struct BrokerConfig {
     pub node_id: i32,
     pub roles: Roles,
     pub rack: Option<String>,
-    /// As they are at the start.
+    /// The listeners as they are at the start.
     pub listeners: ClientListeners,
-    /// At least one.
+    /// The log directories, at least one.
     pub log_dirs: Vec<PathBuf>,
     pub cores: CoreList,
     /// Address of metrics and health; `None`: not served.

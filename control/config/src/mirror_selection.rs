@@ -82,7 +82,8 @@ fn compile(patterns: &[String]) -> Result<RegexSet, String> {
     set.map_err(|_| "The patterns are too complex. Use fewer repetitions and no comments.".to_owned())
 }
 
-/// Each cluster has its own. `_schemas` is not among them: mirrored records name its schemas.
+/// Internal topics, of which each cluster has its own. `_schemas` is not among them: mirrored records name
+/// its schemas.
 const INTERNAL_TOPICS: [&str; 6] = [
     "__cluster_metadata",
     "__consumer_offsets",

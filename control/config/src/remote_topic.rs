@@ -48,7 +48,7 @@ impl RemoteTopic {
         self.restored.as_ref().is_some_and(Restored::is_drill)
     }
 
-    /// As the topic asks for it. The view knows whether the cluster has a bucket.
+    /// Reads the tiering settings that the topic asks for. The view knows whether the cluster has a bucket.
     pub(super) fn read(topic: &Reader<'_>) -> RemoteTopic {
         let local_retention_ms = local_limit(topic, "local.retention.ms", "retention.ms");
         let local_retention_bytes = local_limit(topic, "local.retention.bytes", "retention.bytes");

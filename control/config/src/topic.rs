@@ -89,7 +89,7 @@ pub struct CleanupPolicy {
 /// The codec in which batches are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Compression {
-    /// As the producer sent them.
+    /// Batches keep the producer's codec.
     Producer,
     Uncompressed,
     /// `None`: the codec's own default.

@@ -13,7 +13,7 @@ pub struct ObservedMirror {
     pub name: String,
     pub id: Uuid,
     pub mark: MirrorTopic,
-    /// In the order of their numbers.
+    /// The partitions, in the order of their numbers.
     pub partitions: Vec<ObservedPartition>,
 }
 

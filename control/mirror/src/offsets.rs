@@ -94,7 +94,7 @@ pub struct TopicOffsets {
     pub is_adopted: bool,
     /// Release 0.4.0 may have copied the local commits. A lower one then counts as a copy.
     pub may_have_unmarked_copies: bool,
-    /// As this cluster must store them.
+    /// The source's commits, as this cluster must store them.
     pub source: Commits,
     pub local: Commits,
 }

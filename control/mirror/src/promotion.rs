@@ -39,7 +39,7 @@ pub struct PromotionSnapshot<'a> {
     pub source: Result<&'a SourceEnds, &'a Problem>,
     /// The link is closed, and has no other mirror that copies.
     pub ends_link: bool,
-    /// As they were when the snapshot began.
+    /// The rounds as they were when the snapshot began.
     pub rounds: &'a Rounds,
 }
 

@@ -29,7 +29,7 @@ impl Omission {
         }
     }
 
-    /// Only users who may describe the group see it.
+    /// An omission that concerns a group. Only users who may describe the group see it.
     pub fn of_group(group: &str, what: &str, reason: impl Into<String>) -> Omission {
         Omission {
             group: Some(group.to_owned()),

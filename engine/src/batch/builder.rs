@@ -70,7 +70,7 @@ impl BatchBuilder {
         }
     }
 
-    /// Allocates for so many bytes of records at once.
+    /// Allocates room for `records_bytes` of records at once.
     pub fn capacity(mut self, records_bytes: usize) -> Self {
         self.batch.reserve(records_bytes);
         self

@@ -8,7 +8,7 @@ use super::stray::stray_dir;
 use crate::log::file_name::PARTITION_METADATA;
 use crate::log::partition_metadata;
 
-/// Makes the directory that of exactly this topic. Blocking; syncs three times.
+/// Makes the directory belong to exactly this topic. Blocking; syncs three times.
 ///
 /// It may belong to a deleted topic of the same name, if the process ended before deleting it. Those records must not appear in the new
 /// topic, so that directory is renamed first. It is not deleted: if the damage is in the topic id, the records may be the only copy.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::log::ReuseSpace;
 
 const MIB: u64 = 1 << 20;
-/// The journal takes at most one in so many bytes of its disk.
+/// The journal takes at most the size of its disk divided by this number.
 const DISK_PART: u64 = 8;
 
 /// Sizes of a log directory's journal, and the limits that start a checkpoint. The records of decisions 4, 7 and 9 in `docs/internals/adr`

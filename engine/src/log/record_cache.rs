@@ -89,7 +89,7 @@ pub(super) struct Chunk {
     kept: Kept,
     /// [`Shared::taken_bytes`] after the write.
     taken_bytes: u64,
-    /// All of its records are below this offset.
+    /// All records of the chunk are below this offset.
     pub(super) end_offset: Offset,
     pub(super) written: Instant,
 }

@@ -27,7 +27,7 @@ pub(super) struct WriteSlots {
     next_ticket: u64,
     /// The oldest first.
     held: Vec<Held>,
-    /// In the order of their tickets.
+    /// The waiting writes, in the order of their tickets.
     waiting: VecDeque<Waiting>,
     /// How long the last slot was held.
     last_took: Duration,

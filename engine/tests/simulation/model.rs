@@ -85,7 +85,7 @@ pub struct Entry {
     pub sent: Bytes,
     pub producer: Option<Sequenced>,
     pub role: Role,
-    /// When it was appended.
+    /// When the batch was appended.
     pub time: Timestamp,
 }
 
@@ -149,7 +149,7 @@ pub struct LogModel {
     pub loaded_snapshot: Offset,
     /// The log is being truncated, and nothing else happens to it.
     pub is_frozen: bool,
-    /// How often it was cut.
+    /// How often the log was truncated.
     pub cuts: u32,
     /// Bits were flipped in its files: completeness is no longer asked for.
     pub rotted: bool,

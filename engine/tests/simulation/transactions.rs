@@ -62,7 +62,7 @@ impl EndedTransaction {
 #[derive(Clone, Debug, Default)]
 pub struct Transactions {
     pub open: BTreeMap<ProducerId, OpenTransaction>,
-    /// In the order of their markers.
+    /// The ended transactions, in the order of their markers.
     pub ended: Vec<EndedTransaction>,
 }
 

@@ -73,7 +73,7 @@ pub(super) struct Connection<S: Service> {
     counters: Rc<ConnectionCounters>,
     limits: Limits,
     intake: Rc<Intake>,
-    /// When it last got memory after a wait.
+    /// When the connection last got memory after a wait.
     admitted: Cell<Instant>,
     /// A task waits until the shard's memory lets the next request begin.
     is_parked: Cell<bool>,

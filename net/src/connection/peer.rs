@@ -345,7 +345,7 @@ impl Peer {
         }
     }
 
-    /// When it last made progress.
+    /// When the connection last made progress.
     pub fn last_progress(&self) -> Instant {
         self.last_progress
     }

@@ -11,7 +11,7 @@ use reactor::sync::Notify;
 
 use super::Order;
 
-/// Pipelined requests may use one part in so many. A guess.
+/// Pipelined requests may use the memory divided by this number. A guess.
 const PIPELINED_SHARE: usize = 4;
 /// Requests that wait for data may use the memory divided by this number.
 const IDLE_SHARE: usize = 4;

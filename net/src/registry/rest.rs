@@ -21,14 +21,15 @@ pub struct RestRequest<'a> {
     /// Path and query, percent-encoded.
     pub target: &'a str,
     pub body: &'a [u8],
-    /// Only brokers may set it. `None`: the client asks for itself.
+    /// The client for which a broker forwards the request. Only brokers may set it. `None`: the client asks
+    /// for itself.
     pub forwarded: Option<Forwarded<'a>>,
 }
 
 /// The client whose write a broker forwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Forwarded<'a> {
-    /// As [`Principal`] prints it.
+    /// The client's principal, as [`Principal`] prints it.
     pub principal: &'a str,
     pub address: SocketAddr,
     pub client_id: &'a str,

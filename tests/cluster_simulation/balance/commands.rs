@@ -21,7 +21,7 @@ use super::settings::{MODE_NAME, RATE_NAME};
 use super::stage::{Outcome, STEP_MAX, Stage};
 use crate::requests;
 
-/// For one response. A preview takes over two seconds.
+/// Timeout for one response. A preview takes over two seconds.
 const TIMEOUT: Duration = Duration::from_secs(6);
 const RETRY_AFTER: Duration = Duration::from_millis(300);
 

@@ -18,7 +18,7 @@ use super::images;
 const UNPACKED_BYTES_MAX: usize = 1 << 24;
 /// The position of the leader's id in the control record LeaderChange.
 const LEADER_AT: usize = 2;
-/// A failure lists so many of the last moves.
+/// A failure lists this many of the last moves.
 const MOVES_LISTED: usize = 15;
 
 pub struct History {

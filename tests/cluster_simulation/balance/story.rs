@@ -31,7 +31,7 @@ pub struct Story {
     racks: usize,
     /// The episodes need racks.
     needs_racks: bool,
-    /// The episodes need at least so many.
+    /// Number of log directories. The episodes need at least this many.
     log_dirs: usize,
     /// Whether brokers may differ in their number of shards. If not, their shares of the load are equal.
     are_shards_mixed: bool,

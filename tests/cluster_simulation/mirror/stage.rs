@@ -118,7 +118,8 @@ impl<'a> Stage<'a> {
         }
     }
 
-    /// Writes so many records to each partition of the source. That commits the records of stopped producers, too.
+    /// Writes `record_count` records to each partition of the source. That commits the records of stopped
+    /// producers, too.
     pub fn write(&mut self, record_count: u64) -> Result<(), Violation> {
         let mut producer = self.producer();
         let writing = async move {

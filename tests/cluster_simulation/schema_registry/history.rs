@@ -10,7 +10,7 @@ use reactor::sim::seeds::Violation;
 
 use crate::invariants::{ID_ACCEPTED, ID_READABLE, ONE_SCHEMA, REQUEST_ORDER, SCHEMA_KEPT};
 
-/// A violation of an earlier one explains those of later ones.
+/// The invariants, the gravest first. Violating an earlier one explains the violations of later ones.
 const BY_GRAVITY: [&str; 5] = [SCHEMA_KEPT, ONE_SCHEMA, ID_READABLE, ID_ACCEPTED, REQUEST_ORDER];
 
 /// A registration that was answered.

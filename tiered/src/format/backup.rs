@@ -104,7 +104,7 @@ pub struct OffsetsBackup {
 /// The partitions for which one broker has seen uploads. It tells a lost folder from one that never existed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UploadsBackup {
-    /// By the folder of their topic.
+    /// Partition indexes, by the folder of their topic.
     pub partitions: BTreeMap<String, BTreeSet<i32>>,
 }
 

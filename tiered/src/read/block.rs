@@ -17,7 +17,7 @@ const STRETCH_BYTES: usize = 16 << 10;
 #[derive(Clone, Debug)]
 pub(super) struct Extent {
     pub key: String,
-    /// After a compaction, any of them may be missing.
+    /// The offsets that the extent covers. After a compaction, any of them may be missing.
     pub offsets: Range<Offset>,
     pub positions: Range<u64>,
     /// The offsets and the size of each chunk.
@@ -111,7 +111,8 @@ pub(super) struct Block {
     pub bytes: Bytes,
     /// The aborted transactions that overlap it. They come from the same segment as the records, so none is lost where the tiers meet.
     pub aborted: Vec<AbortedTransaction>,
-    /// In the order of their offsets. Valid ones that follow each other have no bytes between them.
+    /// The stretches, in the order of their offsets. Valid stretches that follow each other have no bytes
+    /// between them.
     stretches: Vec<Stretch>,
 }
 

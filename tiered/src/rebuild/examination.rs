@@ -21,7 +21,7 @@ const ATTEMPTS_MAX: usize = 3;
 /// A partition as it will be after the repair.
 #[derive(Debug)]
 pub struct Examined {
-    /// If a repair is needed, it has no pages yet.
+    /// If a repair is needed, the manifest has no pages yet.
     pub manifest: Manifest,
     pub damage: Damage,
     /// Version of the manifest in the bucket, also if that is damaged.

@@ -51,7 +51,7 @@ pub(super) struct Replay<'a> {
     catalog: &'a Catalog,
     damage: Damage,
     entries: Vec<Entry>,
-    /// With the positions of their entries.
+    /// The rebuilt segments, with the positions of their entries.
     rebuilt: Vec<(usize, Rebuilt)>,
     /// The indexes of the last segment, if they are sound. `producers` and `epochs` are outdated then.
     previous: Option<Indexes>,

@@ -78,7 +78,8 @@ pub struct FetchedBatches {
     pub last_stable_offset: i64,
     /// Whole batches, perhaps with a cut one at the end; they may begin before the asked offset.
     pub records: Bytes,
-    /// In the order of their first offsets. Only readers of committed records get them.
+    /// The aborted transactions, in the order of their first offsets. Only readers of committed records get
+    /// them.
     pub aborted: Vec<AbortedTransaction>,
     /// The partition-level error of the response, if any.
     pub outcome: Result<(), AskError>,

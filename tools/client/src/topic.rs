@@ -12,7 +12,7 @@ pub struct Topic {
     pub name: String,
     pub id: Uuid,
     pub is_internal: bool,
-    /// In the order of their numbers.
+    /// The partitions, in the order of their numbers.
     pub partitions: Vec<Partition>,
 }
 

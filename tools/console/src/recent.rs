@@ -131,7 +131,7 @@ impl<T> Default for Recent<T> {
 }
 
 impl<T: Question> Recent<T> {
-    /// The answer, if it includes so many of the session's changes.
+    /// The answer, if it includes at least `change_count` of the session's changes.
     fn since(&self, change_count: u64) -> Option<Rc<Answer<T>>> {
         let answer = self.answer.borrow().clone();
         answer.filter(|answer| answer.change_count >= change_count)

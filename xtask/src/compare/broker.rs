@@ -59,7 +59,7 @@ pub struct Home {
     jars: Option<PathBuf>,
     binary: PathBuf,
     shards: usize,
-    /// For ringlog, as on its command line.
+    /// Settings for ringlog, as on its command line.
     settings: Vec<String>,
     /// A program and its arguments, which run the broker and keep its process id.
     wrapper: Vec<String>,

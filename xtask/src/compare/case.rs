@@ -7,7 +7,7 @@ use super::row::Row;
 pub struct Case {
     pub row: Row,
     pub disk: Disk,
-    /// Without one, each broker has its default.
+    /// `None`: each broker has its default durability.
     pub durability: Option<Durability>,
 }
 

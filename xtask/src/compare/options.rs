@@ -44,7 +44,8 @@ pub struct Options {
     pub scale: Scale,
     pub rounds: usize,
     pub time_limit: Option<Duration>,
-    /// In the order of their turns. Kafka is warmest on the last one, so that is the disk on which its core is the limit.
+    /// The disks, in the order of their turns. Kafka is warmest on the last one, so that is the disk on which
+    /// its core is the limit.
     pub disks: Vec<Disk>,
     pub contenders: Vec<Contender>,
     pub shards: usize,

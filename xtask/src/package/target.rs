@@ -9,9 +9,9 @@ use crate::shell::{self, Done};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Target {
-    /// As Rust, GCC and QEMU call it.
+    /// The architecture's name in Rust, GCC and QEMU.
     pub cpu: &'static str,
-    /// As Debian and OCI call it.
+    /// The architecture's name in Debian and OCI.
     pub architecture: &'static str,
 }
 

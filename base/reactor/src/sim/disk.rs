@@ -82,7 +82,7 @@ impl SimDisk {
         self.machine().set_limit(bytes);
     }
 
-    /// Another program's files take so many bytes. They need no memory.
+    /// Pretends that another program's files take `bytes`. They need no memory.
     pub fn set_foreign_bytes(&self, bytes: u64) {
         self.machine().foreign_bytes = bytes;
     }

@@ -87,7 +87,7 @@ crate::structures! {
         /// Empty when an administrator removes a static member by its instance id.
         member_id: String,
         group_instance_id: Option<String>,
-        /// Only for operators, like that of a JoinGroup.
+        /// The client's reason for leaving. It is only shown to operators.
         reason: Option<String> [since 5],
     }
 
@@ -111,7 +111,7 @@ crate::structures! {
         /// Type and name of the protocol that the member expects. `None` is not checked.
         protocol_type: Option<String> [since 5],
         protocol_name: Option<String> [since 5],
-        /// Only the leader sends them.
+        /// The assignments of all members. Only the leader sends them.
         assignments: Vec<SyncGroupAssignment>,
     }
 

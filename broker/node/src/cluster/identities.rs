@@ -31,7 +31,7 @@ const RESPONSE_BYTES_MAX: usize = 64 << 10;
 /// The position of the error code in a response of any version: behind the correlation id.
 const ERROR_CODE: std::ops::Range<usize> = 4..6;
 
-/// All threads of a broker share it.
+/// The registered addresses of the brokers. All threads of a broker share them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Identities(Arc<Mutex<Registered>>);
 

@@ -15,7 +15,7 @@ use types::BrokerEpoch;
 /// The lookup after a registration may still get the former address. Kubernetes' name server caches it for this time.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(30);
 
-/// All threads of a broker share it.
+/// The host names to resolve in advance. All threads of a broker share them.
 #[derive(Clone, Debug, Default)]
 pub struct MemberNames(Arc<Hosts>);
 

@@ -21,7 +21,7 @@ const FORGET_AFTER: Duration = Duration::from_secs(10);
 /// For each address. Keeps the log readable after a night.
 const LOG_INTERVAL: Duration = Duration::from_secs(30);
 
-/// All threads of a broker share it.
+/// The failures to connect to other brokers. All threads of a broker share them.
 #[derive(Clone, Debug, Default)]
 pub struct Reachability(Arc<Mutex<State>>);
 

@@ -91,7 +91,7 @@ pub fn inter_broker_listener(broker: &BrokerImage) -> Option<&str> {
         .map(|endpoint| endpoint.name.as_str())
 }
 
-/// All threads of a broker share it. By default, all protections are complete.
+/// The state of each protection. All threads of a broker share it. By default, all protections are complete.
 #[derive(Clone, Debug, Default)]
 pub struct Transition(Arc<Shared>);
 

@@ -17,7 +17,7 @@ pub struct Limits {
     /// While slots for short connections are scarce, a client must send its first request in this time.
     pub crowded_timeout: Duration,
     pub kept: usize,
-    /// All clients behind one proxy share these.
+    /// Slots for kept connections per address. All clients behind one proxy share them.
     pub kept_per_address: usize,
 }
 

@@ -412,7 +412,7 @@ fn new_id() -> Uuid {
     UuidText::new_id(&mut reactor::random_u64)
 }
 
-/// Only if it does not exist. Other errors mean something else.
+/// Whether the path does not exist. Other errors mean something else.
 fn is_missing(path: &Path) -> bool {
     reactor::disk::stat(path).is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound)
 }

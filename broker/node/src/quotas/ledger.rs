@@ -26,9 +26,9 @@ pub struct Ledger {
 
 #[derive(Debug, Default)]
 struct Used {
-    /// By all shards, as far as this one knows.
+    /// Usage by all shards, as far as this one knows.
     known: Rate,
-    /// By clients of this shard since its last report.
+    /// Usage by clients of this shard since its last report.
     unreported: Rate,
     reported_at: Instant,
     is_reporting: bool,

@@ -14,7 +14,7 @@ pub struct BrokerTls {
 }
 
 impl BrokerTls {
-    /// For the other control threads.
+    /// TLS for connections to the control threads of other brokers.
     pub fn of_control(settings: &ControlTls) -> Result<BrokerTls, ClientTlsError> {
         BrokerTls::new(&settings.tls, settings.demand)
     }

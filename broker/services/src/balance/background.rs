@@ -25,7 +25,7 @@ pub struct BackgroundBalancer {
     slot: Budget,
     /// Events since the last job, with their times, the oldest first. It has at most one report of each broker.
     inbox: RefCell<Vec<(Duration, Event)>>,
-    /// With the offset of its image.
+    /// The last status, with the offset of its image.
     last_status: RefCell<Option<(Offset, Status)>>,
 }
 

@@ -75,7 +75,7 @@ struct FileSystems {
 }
 
 impl FileSystems {
-    /// Adds a log directory with so many bytes in spares. Returns the position of its file system.
+    /// Adds a log directory with `spare_bytes` in spares. Returns the position of its file system.
     fn add(&mut self, usage: Usage, spare_bytes: u64) -> usize {
         let known = self.devices.iter().position(|device| *device == usage.device);
         let position = known.unwrap_or_else(|| {

@@ -17,7 +17,8 @@ use super::partition::Partition;
 /// The state of a replica whose topic is or was a mirror.
 #[derive(Default)]
 pub(super) struct MirrorState {
-    /// From the same image as the leader epoch. The topic's configuration may be older or newer.
+    /// The topic's mirror mark, from the same image as the leader epoch. The topic's configuration may be
+    /// older or newer.
     pub(super) mark: RefCell<Option<MirrorTopic>>,
     /// This leader of a promoted topic has yet to abort the source's open transactions.
     pub(super) is_promotion_pending: Cell<bool>,

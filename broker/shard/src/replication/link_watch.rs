@@ -10,7 +10,7 @@ use types::BrokerId;
 
 use crate::shard::Shard;
 
-/// A response may take so many times as long as a recent one. So large responses still pass a slow link.
+/// A response may take this many times as long as a recent one. So large responses still pass a slow link.
 const TIMEOUT_FACTOR: u32 = 2;
 
 pub(super) struct LinkWatch<'a> {

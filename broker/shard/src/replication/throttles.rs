@@ -31,7 +31,7 @@ pub struct Throttles {
 /// The moves that wait for one lane.
 struct Line {
     first: Budget,
-    /// When the first one asks again.
+    /// When the first move in the line asks again.
     asks_at: Cell<Instant>,
 }
 

@@ -58,7 +58,7 @@ pub struct Replica {
 #[derive(Default)]
 pub struct Machine {
     pub shard_count: usize,
-    /// Each is a file system with one log directory.
+    /// Each disk is a file system with one log directory.
     pub disks: Vec<Disk>,
     /// The machine's reports get lost.
     pub is_mute: bool,

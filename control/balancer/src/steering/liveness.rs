@@ -23,7 +23,8 @@ struct BrokerUptime {
     epoch: Option<i64>,
     registered_at: Duration,
     is_down: bool,
-    /// When it was fenced or unfenced. A broker that crashes at each start stays down, although its epoch changes.
+    /// When the broker was fenced or unfenced. A broker that crashes at each start stays down, although its
+    /// epoch changes.
     since: Duration,
     /// The sum of its earlier absences, as long as it only returns briefly.
     absences: Duration,

@@ -24,9 +24,9 @@ pub(super) struct LoadMeters {
 pub(super) struct BrokerMeter {
     first_at: Duration,
     pub at: Duration,
-    /// Without its topics.
+    /// The last report, without its topics.
     pub report: Report,
-    /// With whether the replica led.
+    /// The last report of each replica, and whether the replica led.
     replicas: BTreeMap<PartitionKey, (ReplicaReport, bool)>,
     /// The replicas that are moving to another log directory.
     copying: BTreeSet<PartitionKey>,

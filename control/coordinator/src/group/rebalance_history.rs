@@ -1,7 +1,7 @@
 //! The last rebalances of a group: why each one started, and how long it took.
 //!
-//! Those of a classic group begin when members have to join again. In groups that the coordinator assigns, each group
-//! epoch begins one, which ends when all members have their targets.
+//! A classic group begins a rebalance when members have to join again. In groups that the coordinator
+//! assigns, each group epoch begins one, which ends when all members have their targets.
 //!
 //! In memory only. After a change of the coordinator, the history starts again.
 

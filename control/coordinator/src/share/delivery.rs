@@ -21,7 +21,7 @@ pub(super) enum State {
         until: MonotonicMs,
     },
     Acknowledged,
-    /// On its way to the group's dead-letter queue.
+    /// The record is on its way to the group's dead-letter queue.
     Archiving(Cause),
     /// Why the group has given it up just now.
     Archived(Option<Cause>),

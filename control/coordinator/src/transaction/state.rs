@@ -149,7 +149,7 @@ impl Transaction {
         }
     }
 
-    /// All partitions have their marker.
+    /// The transaction after all its partitions have their marker.
     pub(super) fn complete(&self, now: Timestamp) -> Transaction {
         let state = match self.state {
             TransactionState::PrepareCommit => TransactionState::CompleteCommit,

@@ -6,7 +6,7 @@ use reactor::Instant;
 
 /// The quota usage of an entity.
 pub trait Usage {
-    /// How much would be forgotten with it. Zero: nothing.
+    /// How much usage would be lost if this entry were dropped. Zero: nothing.
     fn weight(&self, now: Instant) -> f64;
 }
 

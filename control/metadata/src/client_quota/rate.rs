@@ -15,7 +15,7 @@ const SAMPLES: usize = 11;
 /// How much was used in the last seconds. Rates of several shards add up.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Rate {
-    /// By second, modulo their number.
+    /// The usage in each second, indexed by the second modulo the number of samples.
     samples: [f64; SAMPLES],
     /// The second of the newest sample, on the clock that all shards share.
     second: u64,

@@ -18,7 +18,8 @@ const METADATA_VERSION_MIN: i16 = 14;
 /// tokens in memory. A guess.
 const TOKENS_PER_REQUESTER_MAX: usize = 10_000;
 
-/// For the same reason. Kafka could not read names above 32 KiB.
+/// Limits on one token, because every broker keeps all tokens in memory. Kafka could not read names above 32
+/// KiB.
 const RENEWERS_MAX: usize = 100;
 const NAMES_BYTES_MAX: usize = 16 << 10;
 

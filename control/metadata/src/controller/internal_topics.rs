@@ -80,7 +80,7 @@ impl InternalTopic {
         self.min_insync_replicas.map(|minimum| minimum.min(most).max(1))
     }
 
-    /// The topic as it is created in a cluster of so many brokers.
+    /// The topic as it is created in a cluster of `broker_count` brokers.
     pub fn among(&self, broker_count: usize) -> NewTopic {
         let replication_factor = self.replication_factor_among(broker_count);
         let min_insync = self

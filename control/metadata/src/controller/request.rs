@@ -247,8 +247,8 @@ pub struct AlterPartitionItem {
     #[serde(with = "number::leader_epoch")]
     pub leader_epoch: LeaderEpoch,
     pub partition_epoch: PartitionEpoch,
-    /// Each with the broker epoch in which it caught up. A rebooted replica then cannot rejoin on the
-    /// strength of records that its previous process had (KIP-903). Epoch -1: not checked.
+    /// The new ISR, each member with the broker epoch in which it caught up. A rebooted replica then cannot
+    /// rejoin on the strength of records that its previous process had (KIP-903). Epoch -1: not checked.
     pub new_isr: Vec<(BrokerId, BrokerEpoch)>,
     pub leader_recovery: LeaderRecovery,
 }

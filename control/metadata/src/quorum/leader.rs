@@ -44,7 +44,7 @@ pub(super) struct Progress {
     /// All records below are on its disk, and equal to this log's.
     pub(super) durable: Offset,
     pub(super) fetched_at: Instant,
-    /// When an answer was last sent to it.
+    /// When an answer was last sent to the replica.
     answered_at: Instant,
     /// When the last answer that it has certainly received was sent.
     reached_at: Instant,

@@ -26,7 +26,7 @@ pub(super) enum Role {
     Unattached {
         /// When a voter becomes prospective.
         deadline: Instant,
-        /// When it next asks some voter for the leader.
+        /// When this replica next asks some voter for the leader.
         discover: Instant,
     },
     Follower(Following),

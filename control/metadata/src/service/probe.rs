@@ -17,7 +17,7 @@ use types::BrokerId;
 /// answer.
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(10);
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(100);
-/// After these the heartbeats decide.
+/// Number of probes, after which the heartbeats decide.
 const TRIES: u32 = 50;
 
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]

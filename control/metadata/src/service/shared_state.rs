@@ -42,7 +42,7 @@ pub(super) struct SharedState {
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub(super) struct Suspicion {
     pub(super) epoch: ControllerEpoch,
-    /// When it last answered.
+    /// When the controller last answered.
     pub(super) silent_since: Instant,
     /// The controller's process is dead, not only silent.
     pub(super) is_gone: bool,

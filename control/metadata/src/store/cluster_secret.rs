@@ -9,8 +9,9 @@ use ring::hmac;
 /// Length of a secret in bytes.
 pub const SECRET_BYTES: usize = 32;
 
-/// All threads of a broker share it. Empty until it is known: a store on other machines keeps it, and a quorum's
-/// operators configure it. A broker that moves from such a store to a quorum has both secrets, and accepts both.
+/// The secret by which brokers recognise each other. All threads of a broker share it. Empty until it is
+/// known: a store on other machines keeps it, and a quorum's operators configure it. A broker that moves from
+/// such a store to a quorum has both secrets, and accepts both.
 #[derive(Clone, Default)]
 pub struct ClusterSecret(Arc<Shared>);
 

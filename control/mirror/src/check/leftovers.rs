@@ -12,7 +12,7 @@ pub struct UncopiedState {
     /// The users that this cluster lacks.
     pub scram_users: Option<Vec<String>>,
     pub has_tokens: Option<bool>,
-    /// Each with whether its transaction is open.
+    /// The transactional ids, each with whether its transaction is open.
     pub transactional_ids: Option<Vec<(String, bool)>>,
     /// The configs of one broker.
     pub broker_configs: Option<Vec<SourceConfig>>,

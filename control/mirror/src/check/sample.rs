@@ -55,7 +55,8 @@ impl RecordSample {
         }
     }
 
-    /// The bytes of so many offsets of a topic. A topic outside the sample gets the average of the others.
+    /// Estimates the bytes of `offset_count` offsets of a topic. A topic outside the sample gets the average
+    /// of the others.
     pub fn estimate(&self, topic: &str, offset_count: u64) -> u64 {
         let density = self.by_topic.get(topic).unwrap_or(&self.overall);
         let bytes =

@@ -94,7 +94,8 @@ const BACKOFF: Backoff = Backoff::from_millis(50, 3_200);
 /// Elections and restarts on the source cause failures for some seconds, which are no problem yet. A guess.
 const TOLERATED_FOR: Duration = Duration::from_secs(3);
 
-/// By the names that Kafka Streams gives them. Those of joins on foreign keys have no common suffix.
+/// Recognises a repartition topic by the name that Kafka Streams gives it. The topics of joins on foreign
+/// keys have no common suffix.
 fn is_repartition_topic(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     let is_of_join = ["-subscription-registration-", "-subscription-response-"]

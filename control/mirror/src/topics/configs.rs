@@ -35,7 +35,7 @@ pub enum Target<'a> {
         source_replication_factor: usize,
         is_tiered: bool,
     },
-    /// With its overrides.
+    /// An existing mirror, with its overrides.
     Existing(&'a Overrides),
 }
 

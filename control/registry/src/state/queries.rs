@@ -34,7 +34,7 @@ impl State {
             .map(|index| versions[index])
     }
 
-    /// In the order of their qualified names.
+    /// The subjects that match `prefix`, in the order of their qualified names.
     pub(crate) fn subjects_with(&self, prefix: Prefix) -> impl Iterator<Item = (&Arc<str>, &[Version])> {
         let start = prefix
             .context
@@ -148,7 +148,7 @@ impl State {
         self.configs.get(scope)
     }
 
-    /// Each member from the nearest scope that has it. An alias is not inherited.
+    /// The effective config: each member from the nearest scope that has it. An alias is not inherited.
     pub(crate) fn config(&self, scope: &str) -> Config {
         let mut config = self.own_config(scope).cloned().unwrap_or_default();
         for outer in outer_scopes(scope)

@@ -52,7 +52,7 @@ type Decoded = Result<usize, String>;
 struct Decoder<'a> {
     types: &'a Types,
     rest: &'a [u8],
-    /// After an error, it leads to the faulty value.
+    /// The path to the current value. After an error, it leads to the faulty value.
     path: Path<'a>,
     /// The JSON without the `{"branch":` of wrapped values. Only its text shows whether a value needs that,
     /// and inserting it then would move a nested value once for each level.

@@ -34,7 +34,7 @@ pub(super) struct Parser<'a> {
     undefined: BTreeMap<TypeId, SchemaError>,
     /// Whether the last document has used a name before its definition.
     pub has_forward_names: bool,
-    /// After an error, it leads to the faulty field.
+    /// The path to the current field. After an error, it leads to the faulty field.
     path: Path<'a>,
     strictness: Strictness,
 }

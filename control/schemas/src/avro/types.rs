@@ -43,7 +43,7 @@ pub(super) enum Kind {
     Union(Box<Union>),
     Record(Box<Named>, Box<Record>),
     Enum(Box<Named>, Box<Enum>),
-    /// With its size in bytes.
+    /// A fixed type, with its size in bytes.
     Fixed(Box<Named>, usize),
 }
 

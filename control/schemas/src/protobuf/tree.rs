@@ -66,7 +66,7 @@ pub(super) enum FieldKind {
     Group(Box<Message>),
 }
 
-/// The numbers are those of a descriptor.
+/// The label of a field, with its number in a descriptor.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Label {
     Optional = 1,

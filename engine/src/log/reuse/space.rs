@@ -60,7 +60,7 @@ impl ReuseSpace {
         self.waiting_bytes() > bytes_max.min(disk.free.saturating_sub(free_min))
     }
 
-    /// `None` if so many more bytes may not wait.
+    /// Claims room for `bytes` more waiting bytes. `None` if that would exceed the limit.
     pub(super) fn claim(&self, bytes: u64, disk: Space) -> Option<Claim> {
         self.waiting_bytes.fetch_add(bytes, Ordering::Relaxed);
         let claim = Claim {

@@ -9,7 +9,7 @@ use crate::output::Progress;
 use crate::target::on_reactor;
 use crate::{CliError, output};
 
-/// The text names so many orphans. The JSON has all.
+/// The text names this many orphans. The JSON has all.
 const ORPHANS_SHOWN_MAX: usize = 20;
 
 pub fn run(bucket: &Bucket, is_json: bool) -> Result<(), CliError> {

@@ -14,7 +14,7 @@ use super::settings::{is_of_one_broker, resource_name};
 use super::topic::OldTopic;
 use crate::output::{Table, number, time};
 
-/// The text names so many damaged objects of a partition. The JSON has all.
+/// The text names this many damaged objects of a partition. The JSON has all.
 const FAULTS_SHOWN_MAX: usize = 3;
 
 pub fn plan_text(plan: &Plan) -> String {
@@ -76,7 +76,7 @@ pub fn outcome_text(outcome: &Outcome) -> String {
     lines.join("\n")
 }
 
-/// Without an outcome, it was a dry run.
+/// The report as JSON. Without an outcome, it describes a dry run.
 pub fn json(plan: &Plan, outcome: Option<&Outcome>) -> Value {
     let [configs, groups, quotas, acls] = plan.cluster.as_ref().map_or([0; 4], |whole| counts(plan, whole));
     json!({

@@ -30,7 +30,8 @@ impl Activity {
         Flow::recent(&self.brokers)
     }
 
-    /// With the broker that delays them. A quota counts for each broker on its own.
+    /// The throttled clients, each with the broker that delays them. A quota counts for each broker on its
+    /// own.
     pub fn throttled(&self) -> impl Iterator<Item = (i32, &Throttled)> {
         let brokers = self.brokers.iter();
         brokers.flat_map(|broker| broker.report.throttled.iter().map(|one| (broker.id, one)))

@@ -57,7 +57,7 @@ pub struct Committed {
     pub metadata: String,
     /// `None` unless a mirror of this cluster has copied the commit.
     pub copied: Option<Copied>,
-    /// As the broker computed it. `None`: the distance to the end of the partition.
+    /// The lag as the broker computed it. `None`: the distance to the end of the partition.
     pub(super) lag: Option<i64>,
 }
 

@@ -16,7 +16,7 @@ const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
 #[derive(Debug, Clone)]
 pub struct Lags {
-    /// In the order of their ids.
+    /// The groups, in the order of their ids.
     pub groups: Vec<GroupLag>,
     /// Some groups may be missing, because a partition of `__consumer_offsets` has no leader.
     pub lacks_coordinator: bool,

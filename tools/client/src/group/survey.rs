@@ -12,7 +12,7 @@ use crate::{AskError, Cluster};
 
 #[derive(Debug)]
 pub struct Survey {
-    /// In the order of their ids.
+    /// The groups, in the order of their ids.
     pub groups: Vec<SurveyedGroup>,
     /// The brokers whose groups are missing.
     pub failures: Vec<(i32, AskError)>,

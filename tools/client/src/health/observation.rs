@@ -33,7 +33,7 @@ const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 #[derive(Debug, Clone, Default)]
 pub struct Observation {
     pub cluster_id: String,
-    /// All registered ones.
+    /// All registered brokers.
     pub brokers: Vec<Broker>,
     pub controller: Option<i32>,
     /// The broker that answers for a dedicated controller.

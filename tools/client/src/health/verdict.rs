@@ -33,7 +33,7 @@ pub enum Status {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reason {
-    /// For programs; it never changes.
+    /// A code for programs, which never changes.
     pub code: &'static str,
     /// `Healthy` for a note that does not change the verdict.
     pub status: Status,

@@ -19,7 +19,7 @@ const TRANSACTIONS_PER_REQUEST: usize = 500;
 
 #[derive(Debug)]
 pub struct OpenTransactions {
-    /// In the order of their ids.
+    /// The transactions, in the order of their ids.
     pub transactions: Vec<Transaction>,
     /// The brokers whose transactions are missing.
     pub failures: Vec<(i32, AskError)>,

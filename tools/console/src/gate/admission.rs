@@ -21,7 +21,7 @@ use crate::{assets, route};
 
 /// Requests and streams of one user at a time: an eighth of the server's connection slots.
 const REQUESTS_PER_OWNER_MAX: usize = 32;
-/// Until a handler has its result. A stream may then run as long as its login.
+/// The longest time until a handler has its result. A stream may then run as long as its login.
 const HANDLER_TIMEOUT: Duration = Duration::from_secs(60);
 const TIDY_EVERY: Duration = Duration::from_secs(10);
 

@@ -11,7 +11,7 @@ use net::sasl::is_equal_secret;
 use super::Account;
 use super::session::{Cookie, Owner, Session};
 
-/// Each has up to one connection to every broker. Guesses.
+/// Limits on sessions. Each session has up to one connection to every broker. Guesses.
 const SESSIONS_MAX: usize = 256;
 const SESSIONS_PER_OWNER_MAX: usize = 32;
 

@@ -44,7 +44,7 @@ pub struct Batch {
     pub records: u32,
     pub due: Vec<Due>,
     pub was_sent: bool,
-    /// As it was sent.
+    /// The size of the batch as it was sent.
     pub bytes: u64,
     queue: usize,
 }

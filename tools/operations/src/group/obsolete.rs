@@ -12,7 +12,7 @@ use crate::{Context, Error};
 pub struct Obsolete(BTreeSet<String>);
 
 impl Obsolete {
-    /// All internal topics, or those with these names. Other groups have none.
+    /// All internal topics of a Kafka Streams application, or the topics in `names`. Other groups have none.
     pub fn find(found: Option<&Group>, group: &str, all: bool, names: &[String]) -> Result<Obsolete, Error> {
         let application = found.and_then(|found| found.application.as_ref());
         let internal = application.map(|application| application.internal_topics(group));

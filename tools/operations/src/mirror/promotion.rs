@@ -50,7 +50,7 @@ request! {
 #[derive(Debug, Clone)]
 pub struct Transition {
     pub link: String,
-    /// As the user has named them. Empty: the whole link.
+    /// The topics as the user has named them. Empty: the whole link.
     pub named: Vec<String>,
     /// The topics that were read-only when it began.
     pub topics: Vec<String>,

@@ -7,7 +7,8 @@ use schemas::value::Value;
 
 use crate::Error;
 
-/// By the file's ending, else by its content. `.json` says nothing, because many Avro schemas have that ending.
+/// Detects the format by the file's ending, else by its content. `.json` says nothing, because many Avro
+/// schemas have that ending.
 pub fn format(path: &Path, text: &str) -> Result<Format, Error> {
     let name = path.to_string_lossy().to_ascii_lowercase();
     let endings = [

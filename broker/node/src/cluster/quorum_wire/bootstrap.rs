@@ -44,9 +44,9 @@ type Voters = Vec<(i32, Endpoint)>;
 #[derive(Debug)]
 enum Answer {
     Knows(Offer),
-    /// With its node id.
+    /// The node with this id is still searching for its cluster.
     Searches(i32),
-    /// With the reason.
+    /// The server gave no usable answer, for this reason.
     None(String),
 }
 

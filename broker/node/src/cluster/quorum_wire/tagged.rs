@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 /// In a Fetch, without content: the replica's disk is new.
 const NEWCOMER: i32 = 10_000;
-/// In its response: whether there is a log. A byte for the kind, and an id if there is one.
+/// In a Fetch response: whether there is a log. A byte for the kind, and an id if there is one.
 const HOLDING: i32 = 10_001;
 /// In the response to DescribeCluster, without content: the cluster's id is only a proposal.
 const PROPOSAL: i32 = 10_002;

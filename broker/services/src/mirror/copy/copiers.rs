@@ -24,7 +24,7 @@ use super::progress::{self, ProgressQuery};
 use super::summary::Summary;
 use super::worker::Worker;
 
-/// No append takes its lock.
+/// The state that the copying shards share with other threads. No append takes its lock.
 #[derive(Default)]
 pub struct Copiers(Mutex<Shared>);
 

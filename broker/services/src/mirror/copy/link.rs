@@ -18,7 +18,8 @@ use super::requests::PendingChanges;
 use super::worker::Worker;
 use super::{actions, routes};
 
-/// From one shard to one broker. With Linux's default window of 4 MiB and a round trip of 70 ms, they carry about as much as a core copies.
+/// The most connections from one shard to one broker. With Linux's default window of 4 MiB and a round trip
+/// of 70 ms, they carry about as much as a core copies.
 const CONNECTIONS_MAX: usize = 8;
 
 /// Another one replaces it when a setting changes that concerns the connections.

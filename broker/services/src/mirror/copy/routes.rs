@@ -29,7 +29,7 @@ const CONNECTION_AGE_MAX: Duration = Duration::from_secs(10);
 
 struct Router {
     link: Rc<Link>,
-    /// With the time at which it is given up.
+    /// The connection to the source, with the time at which it is given up.
     connection: Option<(Rc<Client>, Instant)>,
     /// The position of the address that the next connection tries first.
     first_address: usize,

@@ -17,7 +17,7 @@ const PARTITIONS_PER_REQUEST: usize = 2_000;
 /// The timestamp with which ListOffsets asks for the end.
 const LATEST: i64 = -1;
 
-/// The codes are those of the protocol.
+/// An isolation level, with its code in the protocol.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Isolation {
     /// Gets the high watermarks.

@@ -25,7 +25,7 @@ const DOWNLOADS_AT_ONCE: usize = 2;
 
 /// Pause after a failure.
 const BACKOFF: Backoff = Backoff::from_millis(100, 10_000);
-/// In an outage all recoveries fail in the same way.
+/// The least time between two warnings, because in an outage all recoveries fail in the same way.
 const WARN_EVERY: Duration = Duration::from_secs(30);
 
 pub struct Recoverer {

@@ -73,7 +73,7 @@ impl Broker {
         Ok(fetched)
     }
 
-    /// Returns the id of a new session of so many partitions.
+    /// Returns the id of a new session with `count` partitions.
     fn open(&mut self, count: i32) -> i32 {
         self.fetch((0, 0), &at_start(count), &[]).unwrap().0
     }

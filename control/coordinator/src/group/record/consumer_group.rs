@@ -94,7 +94,7 @@ wire::structures! {
         epoch: i32,
     }
     tagged {
-        /// When it was computed. 0: unknown.
+        /// When the assignment was computed. 0: unknown.
         0 computed_at: Timestamp,
     }
 

@@ -39,7 +39,7 @@ use crate::{RequestContext, Token};
 /// should start without a noticeable delay.
 const STARTING_HEARTBEAT_MS: i32 = 500;
 
-/// A guess: many times those of the largest applications.
+/// The most subtopologies of an application. A guess: many times more than the largest applications have.
 const SUBTOPOLOGIES_MAX: usize = 1_000;
 
 /// A response, and the topics that the broker has to create.

@@ -141,7 +141,7 @@ pub(super) struct Node {
     /// Writes in progress: number and the log's end after the write.
     pub(super) writes: VecDeque<(u64, Offset)>,
     pub(super) waiting: Waiting,
-    /// How far its clock is ahead of the world's.
+    /// How far the node's clock is ahead of the world's.
     pub(super) clock_ahead_ns: u64,
     pub(super) paused_until: Instant,
     pub(super) disk_full_until: Instant,

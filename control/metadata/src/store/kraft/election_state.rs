@@ -15,7 +15,7 @@ use types::{BrokerId, ControllerEpoch, DirectoryId, UuidText};
 const FILE: &str = "quorum-state";
 /// Far more than the file ever has.
 const FILE_BYTES_MAX: usize = 64 << 10;
-/// A disk writes so many bytes completely or not at all.
+/// A disk writes this many bytes completely or not at all.
 const SECTOR_BYTES: usize = 512;
 /// The version to write. It has the directory id of the vote; version 0, before KIP-853, does not.
 const VERSION: i16 = 1;

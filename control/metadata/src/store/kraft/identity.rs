@@ -30,7 +30,7 @@ pub struct Offer {
     /// Whether the cluster has its id. If not, `id` is a proposal for a new cluster.
     pub is_settled: bool,
     pub leader: Option<BrokerId>,
-    /// In the order of their ids.
+    /// The voters, in the order of their ids.
     pub voters: Vec<(BrokerId, Endpoint)>,
 }
 

@@ -42,7 +42,7 @@ type Encoded = Result<(), String>;
 
 struct Encoder<'a> {
     types: &'a Types,
-    /// After an error, it leads to the faulty value.
+    /// The path to the current value. After an error, it leads to the faulty value.
     path: Path<'a>,
     out: Vec<u8>,
     steps_left: usize,

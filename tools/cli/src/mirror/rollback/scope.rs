@@ -20,7 +20,7 @@ const SILENCE: Duration = Duration::from_secs(1);
 pub struct Scope<'a> {
     pub cluster: &'a Cluster,
     pub link: MirrorLink,
-    /// As they were when the command began.
+    /// The topics as they were when the command began.
     pub topics: Vec<PromotedTopic>,
     /// The user's choice. Empty: the whole link.
     named: &'a [String],

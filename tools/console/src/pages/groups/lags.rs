@@ -33,7 +33,7 @@ pub struct AllLags {
     groups: BTreeMap<String, (String, Lag)>,
     /// With the id of each group that reads the topic.
     topics: BTreeMap<String, Vec<(String, Lag)>>,
-    /// By group: in all its topics, and in each.
+    /// The time lag of each group: over all its topics, and for each topic.
     times: BTreeMap<String, (TimeLag, BTreeMap<String, TimeLag>)>,
     /// The brokers' samples before the first look. The session's history continues them.
     pasts: Rc<Pasts>,

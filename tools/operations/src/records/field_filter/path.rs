@@ -20,7 +20,7 @@ pub struct FieldPath {
 enum Part {
     Key,
     Value,
-    /// With its name, which may have dots.
+    /// A header, with its name, which may have dots.
     Header(String),
 }
 

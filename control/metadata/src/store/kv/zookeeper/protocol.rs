@@ -154,7 +154,7 @@ pub(super) struct SessionTicket {
     password: Bytes,
     /// A server that is behind this transaction rejects the connection, so reads never go back.
     pub(super) last_zxid: i64,
-    /// As requested, then as the server has granted it.
+    /// The session timeout: first as requested, then as the server has granted it.
     pub(super) timeout_ms: i32,
     /// The servers have rejected the SASL user, and accept the session without it.
     pub(super) skips_sasl: bool,

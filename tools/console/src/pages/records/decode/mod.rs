@@ -126,7 +126,7 @@ impl Decoded<'_> {
         }
     }
 
-    /// All of it, to be wrapped by the browser.
+    /// The whole content, to be wrapped by the browser.
     pub fn flowing(&self) -> Markup {
         match &self.content {
             Content::Json(tokens) => html! { span.json { (json::line(tokens, usize::MAX)) } },
@@ -135,7 +135,7 @@ impl Decoded<'_> {
         }
     }
 
-    /// All of it, in lines.
+    /// The whole content, in lines.
     pub fn block(&self) -> Markup {
         // The element inside keeps a first line feed, which a browser drops right after `pre`.
         match &self.content {

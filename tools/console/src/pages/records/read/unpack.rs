@@ -41,7 +41,7 @@ pub struct Effort {
 }
 
 impl Effort {
-    /// After one record or one batch.
+    /// Counts the work for one record or one batch.
     pub async fn add(&mut self, bytes: usize) {
         self.bytes += bytes.max(ITEM_BYTES);
         if self.bytes - self.yielded_at >= STEP_BYTES {
