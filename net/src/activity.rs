@@ -135,7 +135,7 @@ pub struct Throttled {
     pub quota: String,
     /// The last delay that a client was told.
     pub delay_ms: u64,
-    /// All delays since the broker's start.
+    /// The waits of its connections since the broker's start. Delays that overlap on one connection count once.
     pub total_ms: u64,
 }
 

@@ -163,15 +163,56 @@ impl ConnectionContext {
 #[derive(Debug, Default)]
 pub struct Throttle {
     delay: Cell<Duration>,
+    /// The latest end of any delay so far.
+    until: Cell<Instant>,
 }
 
 impl Throttle {
     /// No request begins for this time after the next answer. The longest of several delays counts.
-    pub fn delay(&self, delay: Duration) {
+    ///
+    /// Returns the time that the delay adds to the connection's wait. The delays of pipelined requests overlap.
+    pub fn delay(&self, now: Instant, delay: Duration) -> Duration {
         self.delay.set(self.delay.get().max(delay));
+        let earlier_end = self.until.get().max(now);
+        self.until.set(earlier_end.max(now + delay));
+        self.until.get().saturating_since(earlier_end)
+    }
+
+    /// When the quotas let a request begin that was read at `received`. Ask at its beginning, before it causes a delay of its own.
+    #[inline]
+    pub fn release_time(&self, received: Instant) -> Instant {
+        received.max(self.until.get())
     }
 
     pub(super) fn take(&self) -> Option<Duration> {
         Some(self.delay.take()).filter(|delay| !delay.is_zero())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(second: u64) -> Instant {
+        Instant::default() + Duration::from_secs(second)
+    }
+
+    /// Breaks in production: the metrics show minutes of throttling after a few seconds.
+    #[test]
+    fn overlapping_delays_of_a_throttle_count_once() {
+        let throttle = Throttle::default();
+        let added = [(100, 5), (100, 7), (101, 2), (104, 6), (120, 1)]
+            .map(|(second, delay)| throttle.delay(at(second), Duration::from_secs(delay)).as_secs());
+        assert_eq!(added, [5, 2, 0, 3, 1]);
+    }
+
+    /// Breaks in production: one client above its quota raises the alert for a slow broker.
+    #[test]
+    fn the_latency_of_a_request_begins_after_the_throttle() {
+        let throttle = Throttle::default();
+        assert_eq!(throttle.release_time(at(99)), at(99));
+        throttle.delay(at(100), Duration::from_secs(5));
+        assert_eq!(throttle.release_time(at(99)), at(105));
+        assert_eq!(throttle.release_time(at(106)), at(106));
     }
 }

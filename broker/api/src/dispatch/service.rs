@@ -124,7 +124,8 @@ struct Begun {
     shard: Rc<Shard>,
     api: &'static Api,
     version: i16,
-    received: Instant,
+    /// The start of the request's latency. A wait for the client's quota says nothing about the broker, and is left out.
+    released: Instant,
     answer: Answer,
     _entries: Option<Charge>,
 }
@@ -181,6 +182,7 @@ impl Dispatch {
             None
         };
         context.work = charged.clone().map(|charged| -> Rc<dyn WorkQuota> { charged });
+        let released = request.connection.throttle.release_time(received);
         let answer = (api.handler)(shard.clone(), Call { request, context });
         let answer = match charged {
             Some(charged) => Box::pin(charged.measure(answer)),
@@ -190,7 +192,7 @@ impl Dispatch {
             shard,
             api,
             version,
-            received,
+            released,
             answer,
             _entries: entries,
         })
@@ -231,7 +233,7 @@ impl Begun {
     fn reply(&self, outcome: Outcome) -> Reply {
         self.shard
             .metrics
-            .answered(self.api.key, reactor::now().saturating_since(self.received));
+            .answered(self.api.key, reactor::now().saturating_since(self.released));
         outcome.unwrap_or_else(|reason| match reason {
             Hangup::Stopping => Reply::Close(CloseReason::Shutdown),
             Hangup::Malformed(_)

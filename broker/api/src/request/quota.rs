@@ -39,7 +39,7 @@ impl Call {
     pub async fn transferred(&self, shard: &Rc<Shard>, quota: &Quota, bytes: usize) {
         let used = shard.use_quota(quota, |used| used.record(reactor::now(), bytes as f64));
         let delay = used.await.delay(reactor::now(), quota.limit);
-        self.throttle(shard, quota, delay);
+        throttle(shard, &self.context, quota, delay);
     }
 
     /// Counts the records of a fetch, and decides whether the client gets them.
@@ -58,7 +58,7 @@ impl Call {
                 shard.use_quota(quota, |used| used.record(now, -amount)).await;
             }
         }
-        self.throttle(shard, quota, delay);
+        throttle(shard, &self.context, quota, delay);
         delivery
     }
 
@@ -83,7 +83,7 @@ impl Call {
             } => {
                 // Other requests create topics only by the way. Muted, a member of a group could send no heartbeat.
                 if self.is_of_topic_api() {
-                    self.throttle(shard, &quota, Duration::from_millis(throttle_ms));
+                    throttle(shard, &self.context, &quota, Duration::from_millis(throttle_ms));
                 }
                 Ok(*response)
             }
@@ -106,12 +106,14 @@ impl Call {
             _ => None,
         }
     }
+}
 
-    fn throttle(&self, shard: &Shard, quota: &Quota, delay: Duration) {
-        if !delay.is_zero() {
-            self.context.throttle(delay);
-            shard.quotas.throttled.add(reactor::now(), &quota.account, delay);
-        }
+/// Delays the client's next request, and counts the wait for the metrics.
+fn throttle(shard: &Shard, context: &RequestContext, quota: &Quota, delay: Duration) {
+    if !delay.is_zero() {
+        let added_wait = context.throttle(delay);
+        let throttled = &shard.quotas.throttled;
+        throttled.add(reactor::now(), &quota.account, delay, added_wait);
     }
 }
 
@@ -169,18 +171,12 @@ impl ChargedWork {
 }
 
 impl WorkQuota for ChargedWork {
-    fn charge(&self) -> Duration {
+    fn charge(&self, context: &RequestContext) {
         let Some(work) = self.shard.quotas.working() else {
-            return Duration::ZERO;
+            return;
         };
         let used = self.charge_up_to(work.so_far());
         let delay = used.delay(reactor::now(), self.quota.limit).min(WORK_DELAY_MAX);
-        if !delay.is_zero() {
-            self.shard
-                .quotas
-                .throttled
-                .add(reactor::now(), &self.quota.account, delay);
-        }
-        delay
+        throttle(&self.shard, context, &self.quota, delay);
     }
 }

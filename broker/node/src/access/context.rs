@@ -37,8 +37,8 @@ pub struct RequestContext {
 
 /// Charges the client for the work that the request has caused so far.
 pub trait WorkQuota {
-    /// Returns how long the client must wait because of it.
-    fn charge(&self) -> Duration;
+    /// Throttles the client if the work exceeds its quota.
+    fn charge(&self, context: &RequestContext);
 }
 
 impl RequestContext {
@@ -56,17 +56,17 @@ impl RequestContext {
     }
 
     /// Delays the client's next request on this connection. The response leaves at once, and reports the
-    /// delay (KIP-219).
-    pub fn throttle(&self, delay: Duration) {
+    /// delay (KIP-219). Returns the time that this adds to the connection's wait.
+    pub fn throttle(&self, delay: Duration) -> Duration {
         self.throttle_time.set(self.throttle_time.get().max(delay));
-        self.connection.throttle.delay(delay);
+        self.connection.throttle.delay(reactor::now(), delay)
     }
 
     /// The delay to report. To be called once, when the response is ready.
     #[inline]
     pub fn throttle_time_ms(&self) -> i32 {
         if let Some(work) = &self.work {
-            self.throttle(work.charge());
+            work.charge(self);
         }
         i32::try_from(self.throttle_time.get().as_millis()).unwrap_or(i32::MAX)
     }

@@ -78,7 +78,7 @@ impl ShardMetrics {
             if metrics.latency.count() > 0 {
                 out.histogram(
                     "request_seconds",
-                    "Time from a request's last byte to its answer, for each API that has been called.",
+                    "Time from a request's last byte to its answer, without waits for a quota, for each API that has been called.",
                     &labels,
                     &metrics.latency,
                 );

@@ -21,14 +21,17 @@ pub struct ThrottledEntities(RefCell<BTreeMap<Account, Delays>>);
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Delays {
+    /// The waits of all connections. Delays that overlap on one connection count once.
     pub total: Duration,
+    /// The last delay that a client was told.
     pub last: Duration,
     last_began: Option<Instant>,
 }
 
 impl ThrottledEntities {
-    /// Further entities than `ENTITIES_MAX` count as one, without a name.
-    pub fn add(&self, now: Instant, account: &Account, delay: Duration) {
+    /// Notes a delay, which has made its connection's wait longer by `added_wait`. Further entities than `ENTITIES_MAX` count as
+    /// one, without a name.
+    pub fn add(&self, now: Instant, account: &Account, delay: Duration, added_wait: Duration) {
         let mut times = self.0.borrow_mut();
         let is_full = times.len() >= ENTITIES_MAX;
         let delays = match times.get_mut(account) {
@@ -41,7 +44,7 @@ impl ThrottledEntities {
                 times.entry(account).or_default()
             }
         };
-        delays.total += delay;
+        delays.total += added_wait;
         (delays.last, delays.last_began) = (delay, Some(now));
     }
 
@@ -62,7 +65,7 @@ impl ThrottledEntities {
         for ((key, entity), delays) in &*self.0.borrow() {
             out.seconds(
                 "client_throttle_seconds",
-                "Throttle times that clients were told, by quota and entity.",
+                "Time for which quotas hold back connections, by quota and entity.",
                 &[
                     ("quota", key.name()),
                     ("user", entity.user.as_deref().unwrap_or_default()),
@@ -92,6 +95,7 @@ mod tests {
             throttled.add(
                 Instant::from_nanos(0),
                 &(QuotaKey::ProducerByteRate, entity),
+                Duration::from_secs(2),
                 Duration::from_secs(1),
             );
         }
@@ -110,6 +114,6 @@ mod tests {
                 .recent(Instant::from_nanos(second * 1_000_000_000))
                 .len()
         };
-        assert_eq!((count_at(10), count_at(11)), (ENTITIES_MAX + 1, 0));
+        assert_eq!((count_at(11), count_at(12)), (ENTITIES_MAX + 1, 0));
     }
 }
