@@ -106,7 +106,7 @@ fn command_line() -> clap::Command {
 
 fn parse(words: Vec<OsString>) -> Result<Cli, clap::Error> {
     let line = command_line();
-    let words = shared_flags::move_behind_command(&line, words);
+    let words = shared_flags::move_behind_command(&line, serve::mark_command(words));
     Cli::from_arg_matches(&line.try_get_matches_from(words)?)
 }
 

@@ -12,17 +12,20 @@ use ringlog::serve::Serving;
 
 use crate::error::CommandError;
 
-/// Each flag sets a property. Variables override `--config`, flags override variables, and `--set` overrides flags.
+/// Each flag sets a property. Variables override the file, flags override variables, and `--set` overrides flags.
 #[derive(Debug, Args)]
 pub struct Serve {
-    /// A Kafka `server.properties` file.
+    /// A Kafka `server.properties` file, as for kafka-server-start.sh.
+    #[arg(value_name = "FILE", conflicts_with = "config")]
+    file: Option<PathBuf>,
+    /// Another way to name FILE.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Read the KAFKA_* variables and files of the images apache/kafka and bitnami/kafka, with defaults for a container. See docs/start/install.md.
     #[arg(long)]
     kafka_environment: bool,
     /// A property, by Kafka's name; can be repeated. See docs/reference/configuration.md.
-    #[arg(long = "set", value_name = "KEY=VALUE")]
+    #[arg(long = "set", visible_alias = "override", value_name = "KEY=VALUE")]
     set: Vec<String>,
     /// The data directory (log.dirs) [default: ./data].
     #[arg(long, value_name = "DIR")]
@@ -36,7 +39,7 @@ pub struct Serve {
     /// This broker's id (node.id) [default: 1].
     #[arg(long, value_name = "N")]
     node_id: Option<i32>,
-    /// The cores to run on, e.g. 0-3,6 (ringlog.cores) [default: all].
+    /// The ids of the cores to run on, not their count: 0-3 gives four shards, and 0,2 two (ringlog.cores) [default: all].
     #[arg(long, value_name = "LIST")]
     cores: Option<String>,
     /// The consensus store (ringlog.store) [default: embedded].
@@ -48,14 +51,26 @@ pub struct Serve {
     /// Serve a schema registry, on port 8081 of the host of --admin (ringlog.schema.registry).
     #[arg(long)]
     schema_registry: bool,
-    /// With --kafka-environment and no other flag: run this command instead of the broker, as a container's entry point does.
+    /// With --kafka-environment and no other flag: run this command instead of the broker, as a container's entry point does. The -- is
+    /// optional.
     #[arg(
         value_name = "COMMAND",
-        trailing_var_arg = true,
+        last = true,
         requires = "kafka_environment",
-        conflicts_with_all = ["config", "set", "data_dir", "listen", "advertise", "node_id", "cores", "store", "admin", "schema_registry"]
+        conflicts_with_all = [
+            "file", "config", "set", "data_dir", "listen", "advertise", "node_id", "cores", "store", "admin", "schema_registry"
+        ]
     )]
     command: Vec<OsString>,
+}
+
+/// Inserts `--` before a word that directly follows a container's entry point, so that it is a COMMAND and not a FILE.
+pub fn mark_command(mut words: Vec<OsString>) -> Vec<OsString> {
+    let is_operand = |word: &OsString| !word.as_encoded_bytes().starts_with(b"-");
+    if words.get(3).is_some_and(is_operand) && words[1..3] == ["serve", "--kafka-environment"] {
+        words.insert(3, "--".into());
+    }
+    words
 }
 
 impl Serve {
@@ -78,7 +93,7 @@ impl Serve {
         let mut settings = Settings::default();
         let environment = Environment::of_process(reactor::disk::read);
         let mounted = || self.kafka_environment.then(|| mounted_properties(&environment))?;
-        if let Some(path) = &self.config.or_else(mounted) {
+        if let Some(path) = &self.file.or(self.config).or_else(mounted) {
             let content = std::fs::read(path).map_err(|source| CliError::File {
                 path: path.clone(),
                 source,
@@ -149,5 +164,56 @@ impl Serve {
         };
         ringlog::serve::serve(config, commit, &announce)?;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(line: &str) -> Option<Serve> {
+        match crate::parse(line.split(' ').map(OsString::from).collect())
+            .ok()?
+            .command
+        {
+            crate::Command::Serve(serve) => Some(serve),
+            _ => None,
+        }
+    }
+
+    /// Breaks in production: a start script that was written for Kafka fails, or loses its overrides.
+    #[test]
+    fn serve_takes_the_arguments_of_kafkas_script() {
+        for line in [
+            "ringlog serve s.properties --override a=1 --set b=2 --override c=3",
+            "ringlog serve --override a=1 --override=b=2 s.properties --set c=3 --kafka-environment",
+        ] {
+            let serve = parse(line).unwrap();
+            assert_eq!(serve.file, Some(PathBuf::from("s.properties")), "{line}");
+            assert_eq!(serve.set, ["a=1", "b=2", "c=3"], "{line}");
+            assert!(serve.command.is_empty(), "{line}");
+        }
+        for line in [
+            "ringlog serve a --config b",
+            "ringlog serve a b",
+            "ringlog serve -- a",
+        ] {
+            assert!(parse(line).is_none(), "{line}");
+        }
+    }
+
+    /// Breaks in production: `docker run IMAGE sh -c ...` reads `sh` as a file of properties.
+    #[test]
+    fn serve_runs_a_command_behind_the_entry_point() {
+        for line in [
+            "ringlog serve --kafka-environment sh -c --set",
+            "ringlog serve --kafka-environment -- sh -c --set",
+        ] {
+            let serve = parse(line).unwrap();
+            assert_eq!(serve.command, ["sh", "-c", "--set"], "{line}");
+            assert_eq!(serve.file, None, "{line}");
+        }
+        let serve = parse("ringlog serve --kafka-environment --node-id 2").unwrap();
+        assert!(serve.command.is_empty() && serve.node_id == Some(2));
     }
 }

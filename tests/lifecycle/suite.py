@@ -169,7 +169,8 @@ def run(t):
         text = (f"# as Kafka's\nlisteners=PLAINTEXT://{listener}\nlog.dirs={broker.home}/configured\n"
                 "num.partitions=3\nno.such.property=1\n")
         properties.write_bytes(text.replace("\n", "\r\n").encode("utf-16"))  # the encoding that Windows calls Unicode
-        process = subprocess.Popen([broker.ringlog_command()[0], "serve", "--config", str(properties), "--admin", f"127.0.0.1:{free_port()}"],
+        process = subprocess.Popen([broker.ringlog_command()[0], "serve", str(properties), "--override", "num.partitions=4",
+                                    "--admin", f"127.0.0.1:{free_port()}"],
                                    stdin=subprocess.DEVNULL, stdout=open(broker.home / "configured.txt", "wb"), stderr=subprocess.STDOUT)
         try:
             said = broker.home / "configured.txt"
@@ -177,7 +178,7 @@ def run(t):
             assert process.poll() is None, said.read_text()
             command(["kcat", "-b", listener, "-P", "-t", "made"], input=b"x\n")
             made = json.loads(command(["kcat", "-b", listener, "-L", "-J", "-t", "made"])[1])
-            assert len(made["topics"][0]["partitions"]) == 3, made
+            assert len(made["topics"][0]["partitions"]) == 4, made
             assert "no.such.property" in said.read_text(), "no warning about an unknown property"
             assert list((broker.home / "configured").glob("made-*")), "log.dirs was not used"
         finally:

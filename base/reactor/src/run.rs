@@ -227,7 +227,7 @@ fn build(config: Config) -> io::Result<Rc<Core>> {
     if let Some(cpu) = config.core
         && let Err(error) = sys::thread::pin_to(cpu)
     {
-        tracing::warn!(reactor = %config.name, cpu, %error, "cannot pin the thread to its CPU");
+        tracing::warn!(reactor = %config.name, cpu, %error, "cannot pin the thread to its CPU, so it runs unpinned");
     }
     crate::signal::ignore_broken_pipe();
     let remote = Arc::new(Remote::new()?);

@@ -88,6 +88,11 @@ pub enum Warning {
         origin: Origin,
         reason: &'static str,
     },
+    /// `ringlog.cores` is one number above 1. It reads like a count, but is the id of a core.
+    SingleCore {
+        origin: Origin,
+        core: usize,
+    },
     Duplicate {
         name: String,
         line: u32,
@@ -395,6 +400,10 @@ impl Settings {
         match table::find(Owner::Broker, name) {
             Some(row) if row.update == Update::DynamicOnly => no_effect("it can only be set dynamically"),
             Some(row) if row.scope == Scope::OnlyMechanism => no_effect(NEEDS_MECHANISM),
+            Some(row) if row.name == "ringlog.cores" => {
+                let core = value.trim().parse::<usize>().ok().filter(|core| *core > 1)?;
+                Some(Warning::SingleCore { origin, core })
+            }
             Some(row) => match row.applies {
                 Applies::Yes => no_effect(remote_store::why_unused(name, &self.values)?),
                 Applies::RefusedUnlessDefault(_) => None,
@@ -532,6 +541,14 @@ impl fmt::Display for Warning {
             }
             Warning::NoEffect { name, origin, reason } => {
                 write!(f, "{name} ({origin}): has no effect: {reason}")
+            }
+            Warning::SingleCore { origin, core } => {
+                write!(
+                    f,
+                    "ringlog.cores ({origin}): {core} is the id of a core, not a count, so the broker has one shard. \
+                     Write 0-{} for {core} shards, or {core}-{core} for one shard without this warning",
+                    core - 1
+                )
             }
             Warning::Duplicate { name, line } => {
                 write!(f, "{name} (line {line}): set twice; this value is used")
@@ -675,6 +692,26 @@ mod tests {
                 "foo.bar (line 8): set twice; this value is used",
             ]
         );
+    }
+
+    /// Breaks in production: `--cores 16` runs one shard, and nobody learns why the broker is slow.
+    #[test]
+    fn a_core_that_reads_like_a_count_gets_a_warning() {
+        let warnings = |cores: &str| {
+            let mut settings = Settings::default();
+            settings.add_flag("--cores", cores).unwrap();
+            Vec::from_iter(settings.warnings().iter().map(ToString::to_string))
+        };
+        assert_eq!(
+            warnings("4"),
+            [
+                "ringlog.cores (--cores): 4 is the id of a core, not a count, so the broker has one shard. \
+                 Write 0-3 for 4 shards, or 4-4 for one shard without this warning"
+            ]
+        );
+        for cores in ["auto", "0", "1", "0-3", "4-4", "2,4"] {
+            assert!(warnings(cores).is_empty(), "{cores}");
+        }
     }
 
     /// Breaks in production: clients need no certificate, and the warning says that only Java lacks something.
