@@ -116,9 +116,17 @@ def doubts(t, target):
     with t.case("commands warn of entries, quotas and properties that match nothing"):
         for words, warning in [("acl add --deny-principal User:u --topic sta*", "is no pattern"),
                                ("quota set --user User:u producer_byte_rate=1000", "matches no user"),
+                               ("quota remove --user u producer-byte-rate", "did you mean producer_byte_rate?"),
                                ("config set --broker default log.retention.m=1 --dry-run", "did you mean log.retention.ms?")]:
             said = command([RINGLOG, *words.split(), *target])[2]
             assert said.startswith("ringlog: warning: ") and warning in said, (words, said)
+
+    with t.case("commands name the topic or the flags that were probably meant"):
+        for words, advice in [("config set --topic shrot-runs retention.ms=7d", "did you mean short-runs?"),
+                              ("config describe --topic short_runs", "did you mean short-runs?"),
+                              ("quota set producer_byte_rate=1MB", "--user, --client-id or --ip")]:
+            code, _, said = command([RINGLOG, *words.split(), *target], check=False)
+            assert code == 1 and advice in said and "trying again" not in said, (words, said)
 
 
 def run(t, broker):

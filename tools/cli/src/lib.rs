@@ -30,6 +30,7 @@ mod restore;
 mod schema;
 mod shutdown;
 mod source_topic;
+mod spelling;
 pub mod target;
 mod token;
 mod topic;

@@ -7,6 +7,7 @@ use super::resource::ResourceArgs;
 use crate::arguments::parse_pair;
 use crate::confirm::Confirm;
 use crate::request::request;
+use crate::source_topic::IfMissing;
 use crate::target::Target;
 use crate::{CliError, output};
 
@@ -48,7 +49,9 @@ impl Set {
     pub fn run(self) -> Result<(), CliError> {
         let request = self.request();
         request.plain()?.notes.iter().for_each(|note| output::note(note));
-        let answer = self.target.change(&request, &self.confirm)?;
+        let answer = self
+            .resource
+            .run(&self.target, &request, &self.confirm, IfMissing::Wait)?;
         self.target
             .print(answer, |count| summary(&request.resource, *count, self.dry_run));
         Ok(())
@@ -58,7 +61,9 @@ impl Set {
 impl Unset {
     pub fn run(self) -> Result<(), CliError> {
         let request = self.request();
-        let answer = self.target.change(&request, &self.confirm)?;
+        let answer = self
+            .resource
+            .run(&self.target, &request, &self.confirm, IfMissing::Wait)?;
         self.target
             .print(answer, |count| summary(&request.resource, *count, self.dry_run));
         Ok(())

@@ -5,7 +5,9 @@ use operations::configs::table;
 
 use super::resource::ResourceArgs;
 use crate::CliError;
+use crate::confirm::Confirm;
 use crate::request::request;
+use crate::source_topic::IfMissing;
 use crate::target::Target;
 
 #[derive(Debug, Args)]
@@ -24,9 +26,13 @@ request!(Describe as flags => configs::Describe { resource: flags.resource.resou
 impl Describe {
     pub fn run(self) -> Result<(), CliError> {
         let request = self.request();
-        self.target.show(&request, |configs| match configs.is_empty() {
+        let answer = self
+            .resource
+            .run(&self.target, &request, &Confirm::GIVEN, IfMissing::Fail)?;
+        self.target.print(answer, |configs| match configs.is_empty() {
             true => format!("{} has only default configs (--all shows them)", request.resource),
             false => table(configs).to_string(),
-        })
+        });
+        Ok(())
     }
 }

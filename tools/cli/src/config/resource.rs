@@ -2,6 +2,13 @@
 
 use clap::Args;
 use client::Resource;
+use operations::{Answer, Operation};
+use types::ErrorCode;
+
+use crate::CliError;
+use crate::confirm::Confirm;
+use crate::source_topic::{self, IfMissing};
+use crate::target::Target;
 
 /// Exactly one of these.
 #[derive(Debug, Args)]
@@ -43,5 +50,27 @@ impl ResourceArgs {
             // clap requires one of the flags
             (_, _, group) => Resource::Group(group.clone().unwrap_or_default()),
         }
+    }
+
+    /// Runs an operation on the resource. A misspelled topic fails with the name that was probably meant.
+    pub(super) fn run<O: Operation>(
+        &self,
+        target: &Target,
+        operation: &O,
+        confirm: &Confirm,
+        if_missing: IfMissing,
+    ) -> Result<Answer<O::Output>, CliError> {
+        target.run(async |cluster| {
+            // The lookup comes second, because the right to change a topic's configs does not include DESCRIBE.
+            match (target.change_on(&cluster, operation, confirm).await, &self.topic) {
+                (Err(CliError::Ask(error)), Some(topic))
+                    if error.code() == Some(ErrorCode::UnknownTopicOrPartition) =>
+                {
+                    source_topic::find(&cluster, topic, if_missing).await?;
+                    target.change_on(&cluster, operation, confirm).await
+                }
+                (outcome, _) => outcome,
+            }
+        })
     }
 }

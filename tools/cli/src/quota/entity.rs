@@ -4,6 +4,8 @@ use clap::Args;
 use operations::quota::{CLIENT_ID, Entity, IP, USER};
 use types::LeanCollect;
 
+use crate::CliError;
+
 /// A user, a client id, a client id of a user, or an address.
 #[derive(Debug, Args)]
 pub struct EntityArgs {
@@ -41,5 +43,15 @@ impl EntityArgs {
                 .map(|(kind, name, _)| (kind.to_owned(), name.clone()))
                 .lean_collect(),
         )
+    }
+
+    /// A change needs an entity. Only a list is about all of them.
+    pub fn require(&self) -> Result<(), CliError> {
+        let advice = "name the clients with --user, --client-id or --ip, or choose all that have no quota of their own with \
+                      --default-user, --default-client-id or --default-ip";
+        match self.entity().0.is_empty() {
+            true => Err(CliError::Usage(advice.to_owned())),
+            false => Ok(()),
+        }
     }
 }

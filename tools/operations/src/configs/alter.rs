@@ -5,6 +5,7 @@ use config::{Applies, Owner};
 use kafka_protocol::messages::IncrementalAlterConfigsRequest;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use serde_json::json;
+use types::ErrorCode;
 
 use super::deletion;
 use crate::units::PlainConfigs;
@@ -130,6 +131,12 @@ async fn alter(
                 lacks,
             });
         };
+        // The controller knows every topic, so a retry would only hide a misspelled name.
+        if let Resource::Topic(topic) = resource
+            && found.error_code == ErrorCode::UnknownTopicOrPartition.code()
+        {
+            return Err(AskError::NoTopic { topic: topic.clone() });
+        }
         refused(
             resource.to_string(),
             found.error_code,

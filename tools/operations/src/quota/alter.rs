@@ -10,6 +10,15 @@ use super::entity::Entity;
 use crate::arguments::parse_pair;
 use crate::{Answer, Error, FLATTEN, OPERAND, Parsed, request, units};
 
+/// Kafka's names of all quotas.
+pub const QUOTAS: [&str; 5] = [
+    "producer_byte_rate",
+    "consumer_byte_rate",
+    "request_percentage",
+    "controller_mutation_rate",
+    "connection_creation_rate",
+];
+
 request! {
     pub struct Set: "quota set" -> usize {
         quotas: Vec<Parsed<(String, f64)>> => OPERAND,

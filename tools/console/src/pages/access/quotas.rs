@@ -4,7 +4,7 @@ use client::{Activity, Throttled};
 use futures_util::future::join;
 use maud::{Markup, html};
 use operations::number;
-use operations::quota::{self, Entity, IP, PARTS, Quota, parse_quota};
+use operations::quota::{self, Entity, IP, PARTS, QUOTAS, Quota, parse_quota};
 
 use super::tabs;
 use crate::failure::Failure;
@@ -18,13 +18,6 @@ use crate::visit::Visit;
 
 /// The labels of [`PARTS`]. The fields of a form are named like their flags.
 const LABELS: [&str; 3] = ["User", "Client id", "Address"];
-const QUOTAS: [&str; 5] = [
-    "producer_byte_rate",
-    "consumer_byte_rate",
-    "request_percentage",
-    "controller_mutation_rate",
-    "connection_creation_rate",
-];
 
 pub async fn show(visit: &Visit) -> Outcome {
     let command = quota::List::default();
