@@ -8,8 +8,9 @@ from suite import command
 from waiting import SECONDS, same
 
 
-def marked_blocks(text):
-    return dict(re.findall(r"^<!-- test (\S+) -->\n```sh\n(.*?)^```", text, re.DOTALL | re.MULTILINE))
+def marked_blocks(text, mark="test"):
+    """The code blocks after `<!-- MARK NAME -->`, by name. Further marks are `output` for what a command prints, and `file`."""
+    return dict(re.findall(rf"^<!-- {mark} (\S+) -->\n```\w+\n(.*?)^```", text, re.DOTALL | re.MULTILINE))
 
 
 class Reader:
