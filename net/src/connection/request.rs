@@ -178,10 +178,14 @@ impl Throttle {
         self.until.get().saturating_since(earlier_end)
     }
 
-    /// When the quotas let a request begin that was read at `received`. Ask at its beginning, before it causes a delay of its own.
+    /// When the quotas let a request begin that was read at `received`. Ask at its beginning, before it causes a delay of its own. The
+    /// clock is read only after a delay.
     #[inline]
-    pub fn release_time(&self, received: Instant) -> Instant {
-        received.max(self.until.get())
+    pub fn release_time(&self, received: Instant, now: impl FnOnce() -> Instant) -> Instant {
+        match self.until.get() {
+            until if until <= received => received,
+            until => until.min(now()),
+        }
     }
 
     pub(super) fn take(&self) -> Option<Duration> {
@@ -210,9 +214,12 @@ mod tests {
     #[test]
     fn the_latency_of_a_request_begins_after_the_throttle() {
         let throttle = Throttle::default();
-        assert_eq!(throttle.release_time(at(99)), at(99));
+        let release = |received, now| throttle.release_time(at(received), || at(now));
+        assert_eq!(release(99, 100), at(99));
         throttle.delay(at(100), Duration::from_secs(5));
-        assert_eq!(throttle.release_time(at(99)), at(105));
-        assert_eq!(throttle.release_time(at(106)), at(106));
+        assert_eq!(release(99, 107), at(105));
+        assert_eq!(release(106, 107), at(106));
+        // A pipelined request can begin before the answer that starts the wait.
+        assert_eq!(release(99, 101), at(101));
     }
 }

@@ -182,7 +182,7 @@ impl Dispatch {
             None
         };
         context.work = charged.clone().map(|charged| -> Rc<dyn WorkQuota> { charged });
-        let released = request.connection.throttle.release_time(received);
+        let released = request.connection.throttle.release_time(received, reactor::now);
         let answer = (api.handler)(shard.clone(), Call { request, context });
         let answer = match charged {
             Some(charged) => Box::pin(charged.measure(answer)),

@@ -61,9 +61,8 @@ pub async fn read(
             subscription.memory_bytes()
         };
         let Some(idle) = connection.memory.idle(uncounted_bytes) else {
-            connection
-                .throttle
-                .delay(POLL_EVERY.min(deadline.saturating_since(began)));
+            let pause = POLL_EVERY.min(deadline.saturating_since(began));
+            connection.throttle.delay(reactor::now(), pause);
             break reads;
         };
         drop(reads); // their records would stay in memory for as long as the client wants to wait
