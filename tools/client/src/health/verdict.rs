@@ -111,13 +111,13 @@ impl Rule {
     }
 }
 
-/// The advice for brokers that are down. Health also runs against Kafka and earlier versions, which have no decommission.
+/// The advice for brokers that are down. Health also runs against Kafka, which has no decommission.
 macro_rules! advice_for_down_brokers {
     ($preparation:literal) => {
         concat!(
             "start them, or read their logs; for one that will not return, ",
             $preparation,
-            "`ringlog cluster decommission ID` (on Kafka or before ringlog 0.4.0: `ringlog reassign --drain ID` and \
+            "`ringlog cluster decommission ID` (on Kafka: `ringlog reassign --drain ID` and \
              `ringlog cluster unregister ID`)"
         )
     };
@@ -379,7 +379,7 @@ const RULES: &[Rule] = &[
         code: "internal_topics_unreplicated",
         status: Status::Healthy,
         problem: "internal topics with one replica, whose groups or transactions fail with one broker",
-        action: "add replicas with `ringlog reassign --topic TOPIC --replication-factor N`; on ringlog 0.4.0 or later, \
+        action: "add replicas with `ringlog reassign --topic TOPIC --replication-factor N`; on ringlog, \
                  ringlog.balance=heal adds them by itself",
         find: |seen| {
             let is_exposed = |topic: &&Topic| {
