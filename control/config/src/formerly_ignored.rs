@@ -63,8 +63,7 @@ pub(super) fn of_zookeeper(name: &str, value: &str, file: &Overrides) -> Option<
     let has_zookeeper = file
         .get("ringlog.store")
         .is_some_and(|url| url.trim().starts_with("zookeeper:"));
-    let why =
-        "a release before 0.3.0 has made this directory. docs/operate/cluster.md says how to switch it on";
+    let why = "a release before 0.3.0 has made this directory. See docs/operate/upgrade-and-rollback.md";
     (is_ignored && has_zookeeper && value.trim().eq_ignore_ascii_case("true"))
         .then(|| unsupported(name, value, why))
 }
