@@ -18,6 +18,7 @@ import drills
 import election
 import epochs
 import history
+import lesson
 import majority
 import misconfigured
 import operations
@@ -89,3 +90,4 @@ def run(t):
             addresses.run(t)
             misconfigured.run(t)
             operations.first_hour(t)
+            lesson.run(t)
