@@ -7,6 +7,7 @@ import tempfile
 from pathlib import Path
 
 from manual import marked_blocks
+from storage import metric
 from suite import CACHE, ROOT, command
 from waiting import same
 
@@ -30,5 +31,5 @@ def run(t):
             line = re.search(rf"run\s`([^`]+ {re.escape(name)})`", PAGE)[1]
             printed = command(["env", f"--chdir={folder}", *LIBRARIES, *line.split()])[1]
             same(printed, marked_blocks(PAGE, "output")["stations"])
-            same(broker.metrics()['ringlog_group_lag{group="dashboard",topic="status"}'], 0)
+            same(metric(broker, "group_lag"), 0)
             broker.remove()
