@@ -12,6 +12,7 @@ use crate::core;
 use crate::device_queue::PIECE_BYTES;
 #[cfg(feature = "simulation")]
 use crate::driver::sim_only;
+use crate::file_system_type::FileSystemType;
 use crate::opened::{Opened, OsFile};
 use crate::residency::{self, Residency};
 #[cfg(feature = "simulation")]
@@ -377,9 +378,11 @@ impl File {
     }
 
     /// Reserves disk blocks for a range. The file's length stays the same. Does nothing if the file system cannot do
-    /// it.
+    /// it, or has no disk.
     pub fn allocate(&self, offset: u64, len: u64) -> io::Result<()> {
         let allocated = match &self.kind {
+            // tmpfs would allocate each page now, which blocks the thread for milliseconds per MiB.
+            Kind::Os(os) if FileSystemType::of(os) == FileSystemType::Tmpfs => Ok(()),
             Kind::Os(os) => sys::file::allocate(os, offset, len),
             #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.allocate(offset, len),

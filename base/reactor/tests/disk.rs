@@ -130,3 +130,12 @@ fn a_directory_is_locked_once() {
     drop(held);
     disk::lock(dir.path()).expect("free again");
 }
+
+/// Breaks in production: a growing segment on tmpfs blocks its shard for some hundred milliseconds.
+#[test]
+fn tmpfs_allocates_nothing_ahead() {
+    let dir = tempfile::tempdir_in("/dev/shm").expect("a directory");
+    let file = File::open(&dir.path().join("segment"), OpenMode::CreateNew).expect("open");
+    file.allocate(0, 1 << 22).expect("allocate");
+    assert_eq!(file.allocated_bytes().expect("size"), 0);
+}
