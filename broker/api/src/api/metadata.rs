@@ -9,6 +9,7 @@ use kafka_protocol::messages::metadata_response::{
 };
 use kafka_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse, TopicName};
 use metadata::image::{ClusterImage, PartitionImage, TopicImage};
+use net::message::EncodeError;
 use shard::{Shard, TimeSlice};
 use types::PartitionId;
 use types::{AclOperation, ErrorCode, ResourceType};
@@ -28,6 +29,8 @@ pub static API: Api = Api::new(3, "Metadata", (0, 13), |shard, call| {
 
 /// Leader id of a partition without a leader.
 pub const NO_LEADER: i32 = -1;
+/// A shard describes so many partitions in about one time slice.
+const PARTITIONS_WITHOUT_PAUSE: usize = 256;
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: MetadataRequest = call.decode()?;
@@ -44,26 +47,20 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         }
     };
     let may_create = version < 4 || request.allow_auto_topic_creation;
-    let mut topics = EncodedList::new(version);
-    let mut add = |mut topic: MetadataResponseTopic| {
-        // As in Kafka, also for a name without a topic: the client learns whether it may create one.
-        let is_hidden = [ErrorCode::TopicAuthorizationFailed, ErrorCode::UnknownTopicId]
-            .contains(&ErrorCode::from_code(topic.error_code));
-        if request.include_topic_authorized_operations && !is_hidden {
-            let name: &str = topic.name.as_ref().map_or("", |name| &***name);
-            topic.topic_authorized_operations = call.context.authorized_operations(ResourceType::Topic, name);
-        }
-        topics.push(&topic)
+    let mut topics = DescribedTopics {
+        call: &call,
+        has_operations: request.include_topic_authorized_operations,
+        list: EncodedList::new(version),
+        slice: TimeSlice::begin(),
     };
-    let mut slice = TimeSlice::begin();
     let is_cut_off = match asked {
         Asked::All => {
             let image = shard.image();
             let view = View::new(&shard, &image, &call);
             for topic in image.topics() {
-                slice.pause_if_over().await;
+                topics.slice.pause_if_over().await;
                 if call.context.may_see(ResourceType::Topic, &topic.name) {
-                    add(view.describe(topic))?;
+                    topics.add(&view, topic).await?;
                 }
             }
             view.is_cut_off.get()
@@ -78,8 +75,11 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             let image = shard.image();
             let view = View::new(&shard, &image, &call);
             for (name, id) in asked {
-                slice.pause_if_over().await;
-                add(describe_asked(&view, name, id, &refused))?;
+                topics.slice.pause_if_over().await;
+                match find_asked(&view, name, id, &refused) {
+                    Found::Topic(topic) => topics.add(&view, topic).await?,
+                    Found::Error(entry) => topics.list.push(&topics.with_operations(entry))?,
+                }
             }
             view.is_cut_off.get()
         }
@@ -106,7 +106,52 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         .with_cluster_id(Some(text(shard.node.cluster_id.as_str())))
         .with_controller_id(controller)
         .with_cluster_authorized_operations(operations);
-    call.reply_with_list(&topics, |topics| response.clone().with_topics(topics))
+    call.reply_with_list(&topics.list, |topics| response.clone().with_topics(topics))
+}
+
+/// The topics of a response so far.
+struct DescribedTopics<'a> {
+    call: &'a Call,
+    /// The client has asked for its authorized operations on each topic.
+    has_operations: bool,
+    list: EncodedList<MetadataResponseTopic>,
+    slice: TimeSlice,
+}
+
+impl DescribedTopics<'_> {
+    async fn add(&mut self, view: &View<'_>, topic: &TopicImage) -> Result<(), EncodeError> {
+        let entry = self.with_operations(
+            MetadataResponseTopic::default()
+                .with_name(Some(topic_name(&topic.name)))
+                .with_topic_id(topic.id)
+                .with_is_internal(topic.is_internal())
+                .with_topic_authorized_operations(OPERATIONS_NOT_ASKED),
+        );
+        let partitions = topic.partitions.iter();
+        let partitions = partitions.map(|(index, partition)| view.partition(*index, partition));
+        if topic.partition_count() <= PARTITIONS_WITHOUT_PAUSE {
+            return self.list.push(&entry.with_partitions(partitions.collect()));
+        }
+        let mut list = EncodedList::new(view.version);
+        for partition in partitions {
+            list.push(&partition)?;
+            self.slice.pause_if_over().await;
+        }
+        self.list
+            .push_with_list(&list, |partitions| entry.clone().with_partitions(partitions))
+    }
+
+    /// As in Kafka, a name without a topic gets them, too: the client learns whether it may create one.
+    fn with_operations(&self, mut entry: MetadataResponseTopic) -> MetadataResponseTopic {
+        let is_hidden = [ErrorCode::TopicAuthorizationFailed, ErrorCode::UnknownTopicId]
+            .contains(&ErrorCode::from_code(entry.error_code));
+        if self.has_operations && !is_hidden {
+            let name: &str = entry.name.as_ref().map_or("", |name| &***name);
+            entry.topic_authorized_operations =
+                self.call.context.authorized_operations(ResourceType::Topic, name);
+        }
+        entry
+    }
 }
 
 enum Asked {
@@ -144,27 +189,33 @@ fn denied(
     denied.collect()
 }
 
-fn describe_asked(
-    view: &View<'_>,
+enum Found<'a> {
+    Topic(&'a TopicImage),
+    Error(MetadataResponseTopic),
+}
+
+fn find_asked<'a>(
+    view: &View<'a>,
     name: Option<TopicName>,
     id: Uuid,
     refused: &HashMap<String, ErrorCode>,
-) -> MetadataResponseTopic {
+) -> Found<'a> {
     if !id.is_nil() {
         let code = match view.image.topic(id) {
             // The name stays hidden.
             Some(topic) if refused.contains_key(&*topic.name) => ErrorCode::TopicAuthorizationFailed,
-            Some(topic) => return view.describe(topic),
+            Some(topic) => return Found::Topic(topic),
             None => ErrorCode::UnknownTopicId,
         };
-        return unknown(None, id, code).with_name((view.version < NULL_NAME_SINCE).then(TopicName::default));
+        let name = (view.version < NULL_NAME_SINCE).then(TopicName::default);
+        return Found::Error(unknown(None, id, code).with_name(name));
     }
     let Some(name) = name else {
-        return unknown(None, id, ErrorCode::InvalidTopicException);
+        return Found::Error(unknown(None, id, ErrorCode::InvalidTopicException));
     };
     let refused = refused.get(&**name);
     match view.image.topic_by_name(&name) {
-        Some(topic) if refused != Some(&ErrorCode::TopicAuthorizationFailed) => view.describe(topic),
+        Some(topic) if refused != Some(&ErrorCode::TopicAuthorizationFailed) => Found::Topic(topic),
         _ => {
             let code = match refused {
                 Some(code) => *code,
@@ -173,7 +224,7 @@ fn describe_asked(
                 }
                 None => ErrorCode::UnknownTopicOrPartition,
             };
-            unknown(Some(name), id, code)
+            Found::Error(unknown(Some(name), id, code))
         }
     }
 }
@@ -209,20 +260,6 @@ impl<'a> View<'a> {
             version: call.version(),
             is_cut_off: Cell::new(false),
         }
-    }
-
-    fn describe(&self, topic: &TopicImage) -> MetadataResponseTopic {
-        let partitions = topic.partitions.iter();
-        MetadataResponseTopic::default()
-            .with_name(Some(topic_name(&topic.name)))
-            .with_topic_id(topic.id)
-            .with_is_internal(topic.is_internal())
-            .with_partitions(
-                partitions
-                    .map(|(index, partition)| self.partition(*index, partition))
-                    .collect(),
-            )
-            .with_topic_authorized_operations(OPERATIONS_NOT_ASKED)
     }
 
     fn partition(&self, index: PartitionId, partition: &PartitionImage) -> MetadataResponsePartition {
