@@ -20,7 +20,7 @@ PASSWORDS = ["first-Secret-71", "second-Secret-72"]
 
 
 def run(t, lab):
-    lab.cases(scram, acls, plain, bearer)
+    lab.cases(scram, acls, denial, plain, bearer)
 
 
 def assert_no_secret(link, *secrets):
@@ -104,6 +104,19 @@ def acls(scene):
     link.wait(lambda: same(target.client.acls(topic), ["bob deny read", "own allow read"]), "the changes of ACLs")
     link.wait(lambda: "123456" not in quota("acls-ann"), "the removal of the quota")
     assert "777777" in quota("acls-own")
+
+
+def denial(scene):
+    """a prefixed DENY arrives before the first mirror that it covers"""
+    source, target = scene.ringlog(settings=AUTHORIZER), scene.ringlog(settings=AUTHORIZER)
+    source.run("acl", "add", "--allow-principal", "User:*", "--topic", "*", "--operation", "read")
+    source.run("acl", "add", "--deny-principal", "User:eve", "--topic", "den", "--resource-pattern-type", "prefixed", "--operation", "read")
+    link = scene.link(source=source, target=target).create(copies_access=True)
+    topic = source.create("denial")
+    link.await_equal(topic)
+    lines = target.run("cluster", "log")[1].splitlines()
+    [denied, created] = [next(at for at, line in enumerate(lines) if word in line) for word in ("User:eve", f"topic {topic} is created")]
+    assert denied < created, lines
 
 
 def with_sasl(scene, settings):

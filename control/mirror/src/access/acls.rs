@@ -40,6 +40,8 @@ pub struct AclScope<'a> {
     pub selection: &'a MirrorSelection,
     /// The link's topics. Among them may be some that it no longer selects.
     pub topics: BTreeSet<String>,
+    /// Topics of the source that are about to become mirrors. Only their DENYs are copied ahead: a local topic may have taken the name.
+    pub upcoming: BTreeSet<String>,
 }
 
 const WILDCARD: &str = "*";
@@ -93,12 +95,18 @@ impl AclScope<'_> {
             || match acl.pattern {
                 PatternType::Literal => acl.name == WILDCARD || self.topics.contains(acl.name),
                 PatternType::Prefixed => {
-                    let from = (Bound::Included(acl.name), Bound::Unbounded);
-                    let next = self.topics.range::<str, _>(from).next();
-                    next.is_some_and(|topic| topic.starts_with(acl.name))
+                    has_prefix(&self.topics, acl.name)
+                        || (acl.permission == PermissionType::Deny && has_prefix(&self.upcoming, acl.name))
                 }
             }
     }
+}
+
+fn has_prefix(topics: &BTreeSet<String>, prefix: &str) -> bool {
+    let next = topics
+        .range::<str, _>((Bound::Included(prefix), Bound::Unbounded))
+        .next();
+    next.is_some_and(|topic| topic.starts_with(prefix))
 }
 
 fn is_read_only_switch(acl: Acl<'_>) -> bool {
@@ -124,7 +132,7 @@ mod tests {
         }
     }
 
-    /// The link has the topics `orders-eu` and `dropped`.
+    /// The link has the topics `orders-eu` and `dropped`, and is about to create `salaries-eu`.
     fn judge(patterns: &[&str], acl: Acl<'_>) -> AclVerdict {
         let patterns: Vec<String> = patterns.iter().map(|pattern| (*pattern).to_owned()).collect();
         let link = MirrorLink {
@@ -137,6 +145,7 @@ mod tests {
             link: &link,
             selection: &selection,
             topics: ["orders-eu", "dropped"].map(str::to_owned).into(),
+            upcoming: ["salaries-eu".to_owned()].into(),
         };
         scope.judge(acl)
     }
@@ -163,6 +172,22 @@ mod tests {
             ["payroll", "*", "other"].map(group),
             [AclVerdict::Copy, AclVerdict::Copy, Unrelated]
         );
+    }
+
+    /// Breaks in production: a wide ALLOW opens a new mirror to a user whom the source denies.
+    #[test]
+    fn only_denials_are_copied_ahead_of_a_mirror() {
+        let prefixed = |name, permission| Acl {
+            pattern: PatternType::Prefixed,
+            permission,
+            ..acl(ResourceType::Topic, name)
+        };
+        assert_eq!(
+            judge(SOME, prefixed("sal", PermissionType::Deny)),
+            CopyBeyondSelection
+        );
+        assert_eq!(judge(SOME, prefixed("sal", PermissionType::Allow)), Unrelated);
+        assert_eq!(judge(SOME, prefixed("logs", PermissionType::Deny)), Unrelated);
     }
 
     /// Breaks in production: no producer can write after the promotion, or a user whom the source denies can.

@@ -1,6 +1,6 @@
 //! Copies the source's ACLs, and runs the copy of its quotas.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use types::{AclOperation, ErrorCode, LeanCollect, PatternType, PermissionType, R
 
 use super::rejection::rejected;
 use super::source_topics::selection;
-use super::{AccessOutcome, quotas};
+use super::{AccessOutcome, SourceTopics, quotas};
 use crate::mirror::{groups, local};
 
 /// The ACLs that a link copies.
@@ -27,12 +27,35 @@ pub(super) struct SourceAcls {
     pub beyond_selection: Vec<AclBinding>,
 }
 
-/// One pass. It follows [`super::sync_topics`], because the link's mirrors decide which prefixed ACLs it copies.
+/// The selected topics that have no mirror yet. Empty if the link's topics do not decide which ACLs it copies.
+pub async fn upcoming_topics(
+    main: &Rc<Router>,
+    node: &Node,
+    link: &MirrorLink,
+    topics: &SourceTopics,
+) -> BTreeSet<String> {
+    if link.topics.is_empty() || link.skips_acls || link.is_closed || node.config.authorization.is_none() {
+        return BTreeSet::new();
+    }
+    let names = topics.all().iter().map(|topic| topic.name.clone());
+    let mut upcoming: BTreeSet<String> = names
+        .filter(|name| topics.selection.has_topic(name))
+        .lean_collect();
+    if let Some(image) = local::image(main).await {
+        for (mirror, _) in mirror_topics(&image, &link.name) {
+            upcoming.remove(&*mirror.name);
+        }
+    }
+    upcoming
+}
+
+/// One pass. The link's mirrors and the [`upcoming_topics`] decide which prefixed ACLs it copies.
 pub async fn sync_access(
     main: &Rc<Router>,
     node: &Arc<Node>,
     source: &Cluster,
     link: &MirrorLink,
+    upcoming: BTreeSet<String>,
 ) -> AccessOutcome {
     let mut outcome = AccessOutcome::default();
     let Some(image) = local::image(main).await else {
@@ -49,6 +72,7 @@ pub async fn sync_access(
                 link,
                 selection: &selection,
                 topics: mirrors().map(|(topic, _)| topic.name.to_string()).lean_collect(),
+                upcoming,
             };
             if let Err(error) = adopt(main, &image, &scope).await {
                 outcome.fail(rejected("the adoption of its ACLs and quotas", &error));

@@ -154,6 +154,7 @@ async fn check_settings(
         link,
         selection,
         topics: names.filter(|name| selection.has_topic(name)).lean_collect(),
+        upcoming: Default::default(),
     };
     let (mut of_acls, mut of_quotas) = (AccessOutcome::default(), AccessOutcome::default());
     let (acls, wanted_quotas, groups, mut left) = join4(

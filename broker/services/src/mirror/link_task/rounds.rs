@@ -25,6 +25,8 @@ pub async fn copy_topics(host: &Host, link_task: &LinkTask) {
     let (mut kept, mut last) = (None, TopicsOutcome::default());
     let mut backoff = AdoptionBackoff::default();
     let mut configs_due_at = reactor::now();
+    // An interrupted round may not have copied their DENYs.
+    link_task.upcoming.take();
     loop {
         let (view, began) = (link_task.view(), reactor::now());
         if link_task.are_configs_due.take() {
@@ -36,7 +38,7 @@ pub async fn copy_topics(host: &Host, link_task: &LinkTask) {
             (false, true) => ConfigRefresh::None,
             (false, false) => ConfigRefresh::Named(view.promoting.clone()),
         };
-        let failure = match topics_round(host, &view, &mut kept, configs, &mut backoff).await {
+        let failure = match topics_round(host, link_task, &view, &mut kept, configs, &mut backoff).await {
             Ok(mut outcome) => {
                 if are_configs_due && !outcome.has_lost_source {
                     configs_due_at = began + host.interval(SETTINGS_INTERVAL);
@@ -66,6 +68,7 @@ pub async fn copy_topics(host: &Host, link_task: &LinkTask) {
 
 async fn topics_round(
     host: &Host,
+    link_task: &LinkTask,
     view: &LinkView,
     kept: &mut Option<Cluster>,
     configs: ConfigRefresh,
@@ -73,6 +76,13 @@ async fn topics_round(
 ) -> Result<TopicsOutcome, Problem> {
     let source = host.source(&view.link, kept.take()).await?;
     let topics = catalog::list_source_topics(&source, &view.link).await?;
+    let upcoming = catalog::upcoming_topics(&host.main, &host.node, &view.link, &topics).await;
+    let has_new_topics = !upcoming.is_subset(&link_task.upcoming.borrow());
+    link_task.upcoming.replace(upcoming);
+    // A wider ALLOW would open a new mirror until its DENY arrives. The loop of ACLs reports the problems of such a pass.
+    if has_new_topics {
+        sync_access(host, link_task, &source, view).await;
+    }
     let syncing = catalog::sync_topics(
         &host.main, &host.node, &source, &view.link, &topics, configs, backoff,
     );
@@ -85,7 +95,7 @@ pub async fn copy_access(host: &Host, link_task: &LinkTask) {
     let mut kept = None;
     loop {
         let (view, began) = (link_task.view(), reactor::now());
-        let (problems, omissions, is_complete) = match access_round(host, &view, &mut kept).await {
+        let (problems, omissions, is_complete) = match access_round(host, link_task, &view, &mut kept).await {
             Ok(outcome) => (outcome.problems, Some(outcome.omissions), outcome.is_complete),
             Err(problem) => (vec![of_link(problem)], None, false),
         };
@@ -106,13 +116,23 @@ pub async fn copy_access(host: &Host, link_task: &LinkTask) {
 
 async fn access_round(
     host: &Host,
+    link_task: &LinkTask,
     view: &LinkView,
     kept: &mut Option<Cluster>,
 ) -> Result<AccessOutcome, Problem> {
     let source = host.source(&view.link, kept.take()).await?;
-    let outcome = Box::pin(catalog::sync_access(&host.main, &host.node, &source, &view.link)).await;
+    let outcome = sync_access(host, link_task, &source, view).await;
     *kept = (!outcome.has_lost_source).then_some(source);
     Ok(outcome)
+}
+
+async fn sync_access(host: &Host, link_task: &LinkTask, source: &Cluster, view: &LinkView) -> AccessOutcome {
+    let _turn = link_task.access_turn.reserve(1).await;
+    let upcoming = link_task.upcoming.borrow().clone();
+    Box::pin(catalog::sync_access(
+        &host.main, &host.node, source, &view.link, upcoming,
+    ))
+    .await
 }
 
 /// A failover interrupts the running round, and clamps only when the round's commits have ended. Timeline of the loss otherwise: a round

@@ -12,7 +12,7 @@ use metadata::controller::mirror_topics;
 use metadata::image::ClusterImage;
 use mirror::promotion::Rounds;
 use reactor::join_all;
-use reactor::sync::Notify;
+use reactor::sync::{Budget, Notify};
 use uuid::Uuid;
 
 use super::{failovers, promotions, rounds, strays};
@@ -27,6 +27,10 @@ pub struct LinkTask {
     pub(super) groups_due: Notify,
     /// The next round of topics reads all configs.
     pub(super) are_configs_due: Cell<bool>,
+    /// Selected topics that have no mirror yet. Their DENYs are copied before them.
+    pub(super) upcoming: RefCell<BTreeSet<String>>,
+    /// One pass of ACLs runs at a time. An older one would remove the DENYs of a newer one.
+    pub(super) access_turn: Budget,
     pub(super) rounds: RefCell<Rounds>,
     /// Topics that fail over, and for which no copied offset of a group is in flight any more.
     pub(super) settled: RefCell<BTreeSet<Uuid>>,
@@ -52,6 +56,8 @@ impl LinkTask {
             access_due: Notify::new(),
             groups_due: Notify::new(),
             are_configs_due: Cell::new(false),
+            upcoming: RefCell::default(),
+            access_turn: Budget::new(1),
             rounds: RefCell::default(),
             settled: RefCell::default(),
         }

@@ -204,6 +204,7 @@ impl State {
             link,
             selection,
             topics: topics.iter().map(|topic| topic.name.clone()).collect(),
+            upcoming: Default::default(),
         };
         for (side, acls) in [(SOURCE, there), (MIRROR, here)] {
             for acl in acls {
