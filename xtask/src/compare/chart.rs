@@ -17,8 +17,10 @@ const DOUBLING: f64 = 18.0;
 /// Bars end at a factor of eight. Their labels have the whole factor.
 const DOUBLINGS_MAX: f64 = 3.0;
 /// Blue and orange differ for colour-blind readers, too.
-const OURS: &str = "#0969da";
-const THEIRS: &str = "#c4510a";
+pub const BLUE: &str = "#0969da";
+pub const ORANGE: &str = "#c4510a";
+const OURS: &str = BLUE;
+const THEIRS: &str = ORANGE;
 
 pub fn svg(figures: &Figures, rival: Contender) -> String {
     let lines = summary::headlines(figures, rival);
@@ -29,11 +31,8 @@ pub fn svg(figures: &Figures, rival: Contender) -> String {
     let marks = Vec::from_iter(Mark::ALL.into_iter().filter(|mark| signs.contains(mark.sign())));
     let bottom = HEAD_HEIGHT + LINE_HEIGHT * lines.len() as f64;
     let height = bottom + LINE_HEIGHT * marks.len() as f64 + 10.0;
-    let mut out = vec![
-        format!(
-            r##"<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}" font-family="sans-serif" font-size="12" fill="#1f2328">"##
-        ),
-        format!(r##"<rect width="{width}" height="{height}" rx="6" fill="#fff"/>"##),
+    let mut out = begin(width, height);
+    out.extend([
         text(
             axis(1) - 8.0,
             20.0,
@@ -42,7 +41,7 @@ pub fn svg(figures: &Figures, rival: Contender) -> String {
             &format!("← {} is better", rival.name()),
         ),
         text(axis(1) + 8.0, 20.0, "start", OURS, "ringlog is better →"),
-    ];
+    ]);
     for (index, line) in lines.iter().enumerate() {
         let top = HEAD_HEIGHT + LINE_HEIGHT * index as f64;
         if index.is_multiple_of(2) {
@@ -85,6 +84,16 @@ pub fn svg(figures: &Figures, rival: Contender) -> String {
     out.join("\n") + "\n</svg>\n"
 }
 
+/// The first elements of a picture.
+pub fn begin(width: f64, height: f64) -> Vec<String> {
+    vec![
+        format!(
+            r##"<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}" font-family="sans-serif" font-size="12" fill="#1f2328">"##
+        ),
+        format!(r##"<rect width="{width}" height="{height}" rx="6" fill="#fff"/>"##),
+    ]
+}
+
 /// The position of a panel's line of equal figures.
 fn axis(panel: usize) -> f64 {
     LABELS_WIDTH + PANEL_WIDTH * (panel as f64 + 0.5)
@@ -111,7 +120,7 @@ fn bar(axis: f64, top: f64, lead: f64, marks: &str) -> String {
     )
 }
 
-fn text(x: f64, y: f64, anchor: &str, colour: &str, content: &str) -> String {
+pub fn text(x: f64, y: f64, anchor: &str, colour: &str, content: &str) -> String {
     let content = content.replace('&', "&amp;").replace('<', "&lt;");
     format!(r#"<text x="{x}" y="{y}" text-anchor="{anchor}" fill="{colour}">{content}</text>"#)
 }

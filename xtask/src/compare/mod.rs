@@ -14,6 +14,7 @@
 //! the kernel's counters.
 //!
 //! [`figures`] holds the results. [`report`] writes them, with [`summary`] and [`chart`]. [`profile`] shows where the broker spends its time.
+//! [`scaling`] repeats a session with more and more shards.
 
 mod backlog;
 mod broker;
@@ -32,6 +33,7 @@ mod profile;
 mod report;
 mod restart;
 mod row;
+mod scaling;
 mod series;
 mod session;
 mod spread;
@@ -49,5 +51,8 @@ use crate::shell::Done;
 
 pub fn run(arguments: &[String]) -> Done {
     let options = options::Options::parse(arguments)?;
-    session::Session::open(options)?.run()
+    match options.varies_shards {
+        true => scaling::run(&options),
+        false => session::Session::open(options)?.run(),
+    }
 }

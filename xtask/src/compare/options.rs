@@ -3,6 +3,7 @@
 use super::broker::{CACHE_BYTES_PER_SHARD, Contender};
 use super::case::Disk;
 use super::row::Row;
+use super::scaling;
 use crate::shell::Done;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -13,6 +14,7 @@ usage: cargo xtask compare [ROW]... [OPTION]...
 sets of rows:
   summary             the rows of README.md and docs/reference/performance.md (default; under 45 minutes)
   spread              6x15 100x15 retention 100x63 1000x2 (partitions x records a batch)
+  shards              100x15 100x63 small, of ringlog alone with 1 to 16 shards; the result is a chart
 
 rows:
   6x15 100x15 retention 100x63 1000x2 small light keys consumers backlog recover disk
@@ -31,14 +33,14 @@ rows:
   --data-dir DIR      data directories of the brokers (default: the folder for temporary files)
   --binary FILE       the ringlog for broker and load (default: a release build)
   --perf              profile the broker during the measurement, and count its system calls afterwards
-  --write             write the summary into docs/reference/performance.md and README.md
+  --write             write the summary, or the chart of shards, into docs/reference/performance.md and README.md
 
 For root, the run limits the dirty pages of each disk to 64 MiB, which also slows other programs that write there.
 All figures go to target/compare/compare.md. A ratio is ringlog's figure divided by the other broker's.";
 
 const SUMMARY_TIME_LIMIT: Duration = Duration::from_secs(45 * 60);
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Options {
     pub rows: Vec<Row>,
     pub scale: Scale,
@@ -49,6 +51,8 @@ pub struct Options {
     pub disks: Vec<Disk>,
     pub contenders: Vec<Contender>,
     pub shards: usize,
+    /// The run is repeated with several numbers of shards.
+    pub varies_shards: bool,
     /// Properties of every ringlog.
     pub settings: Vec<String>,
     /// Program and further properties of [`Contender::Other`].
@@ -135,6 +139,7 @@ impl Options {
             disks: vec![Disk::Cloud, Disk::Local],
             contenders: vec![Contender::Ringlog, Contender::Kafka],
             shards: 4,
+            varies_shards: false,
             settings: Vec::new(),
             other_binary: None,
             other_settings: Vec::new(),
@@ -186,6 +191,7 @@ impl Options {
                 "--set" => options.settings.push(property(value()?)?),
                 "--perf" => options.perf = true,
                 "--write" => options.write = true,
+                "shards" => options.varies_shards = true,
                 name => match Row::named(name) {
                     Some(rows) => options.rows.extend(rows),
                     None => return Err(format!("{name}: no such row or option\n\n{USAGE}")),
@@ -197,6 +203,12 @@ impl Options {
 
     /// Adds the defaults that depend on other options, and rejects contradictions.
     fn completed(mut self) -> Done<Options> {
+        if self.varies_shards {
+            if !self.rows.is_empty() || self.other_binary.is_some() || !self.other_settings.is_empty() {
+                return Err("`shards` has its own rows, and measures one ringlog".into());
+            }
+            (self.rows, self.contenders) = (scaling::ROWS.to_vec(), vec![Contender::Ringlog]);
+        }
         if self.rows.is_empty() {
             self.rows = Row::summary();
         }
@@ -220,8 +232,9 @@ impl Options {
         }
         let is_summary = Row::summary().iter().all(|row| self.rows.contains(row))
             && self.contenders == [Contender::Ringlog, Contender::Kafka];
-        if self.write && (!is_summary || self.scale.is_quick || self.perf || self.disks.len() < 2) {
-            return Err("--write needs the whole summary with ringlog and Kafka on both disks, without --quick and --perf".into());
+        let is_published = is_summary || self.varies_shards;
+        if self.write && (!is_published || self.scale.is_quick || self.perf || self.disks.len() < 2) {
+            return Err("--write needs `shards`, or the whole summary with ringlog and Kafka, on both disks, without --quick and --perf".into());
         }
         if self.schedule().is_empty() {
             return Err("these rows run only on the local disk: leave out --disk cloud".into());
@@ -297,6 +310,8 @@ mod tests {
             "recover --disk cloud",
             "--minutes 0",
             "--shards 0",
+            "shards small",
+            "shards --quick --write",
             "--against old --write",
             "--against old --target kafka",
             "--against-set epoll",

@@ -10,15 +10,17 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-const DOCUMENT: &str = "docs/reference/performance.md";
+pub const DOCUMENT: &str = "docs/reference/performance.md";
 const README: &str = "README.md";
 /// Beside the document, and in `target/compare`.
 const CHART: &str = "performance.svg";
-const BEGIN: &str = "<!-- compare summary -->\n";
+/// The marks before the generated parts of the documents.
+const SUMMARY: &str = "<!-- compare summary -->\n";
+pub const SHARDS: &str = "<!-- compare shards -->\n";
 const END: &str = "<!-- end -->";
 
 /// Describes the run and the machine. Figures are useless without both.
-fn head(session: &Session) -> String {
+pub fn head(session: &Session, shards: &str) -> String {
     let one_line = |program: &str, arguments: &[&str]| {
         let text = shell::output(shell::program(program).args(arguments)).unwrap_or_default();
         text.trim().to_owned()
@@ -66,7 +68,6 @@ fn head(session: &Session) -> String {
     };
     let kafka = session.jars.as_deref().and_then(kafka::version);
     let kafka = kafka.map_or(String::new(), |version| format!(", Kafka {version}"));
-    let shards = session.options.shards;
     let dirty = match session.dirty_limits.is_empty() {
         true => "**dirty pages were not limited**".to_owned(),
         false => format!("at most {} MiB of dirty pages", dirty_limit::BYTES >> 20),
@@ -123,7 +124,8 @@ fn table(figures: &Figures) -> String {
 /// Saves the figures so far in `target/compare`, so that an interrupted run has a result. Returns the text.
 pub fn save(session: &Session) -> Done<String> {
     let folder = profile::folder()?;
-    let mut text = format!("{}\n{}", head(session), table(&session.figures));
+    let head = head(session, &session.options.shards.to_string());
+    let mut text = format!("{head}\n{}", table(&session.figures));
     if let [_, rival] = session.options.contenders[..] {
         text += &format!("\n{}", summary::tables(&session.figures, rival));
         put(&folder.join(CHART), &chart::svg(&session.figures, rival))?;
@@ -146,28 +148,32 @@ pub fn write(session: &Session) -> Done {
     let section = format!(
         "{}\n![The main ratios as bars]({CHART})\n\n{}",
         summary::tables(figures, Contender::Kafka),
-        head(session)
+        head(session, &session.options.shards.to_string())
     );
-    fill(&document, &section)?;
-    fill(&shell::root().join(README), &summary::short_table(figures))
-}
-
-fn fill(path: &Path, content: &str) -> Done {
-    let text = filled(&shell::read(path)?, content);
-    put(
-        path,
-        &text.ok_or_else(|| format!("{} has no marks for the summary", path.display()))?,
+    fill(&document, SUMMARY, &section)?;
+    fill(
+        &shell::root().join(README),
+        SUMMARY,
+        &summary::short_table(figures),
     )
 }
 
-fn put(path: &Path, text: &str) -> Done {
+pub fn fill(path: &Path, mark: &str, content: &str) -> Done {
+    let text = filled(&shell::read(path)?, mark, content);
+    put(
+        path,
+        &text.ok_or_else(|| format!("{} lacks {}", path.display(), mark.trim()))?,
+    )
+}
+
+pub fn put(path: &Path, text: &str) -> Done {
     fs::write(path, text).map_err(|why| format!("{}: {why}", path.display()))
 }
 
-fn filled(text: &str, content: &str) -> Option<String> {
-    let (before, rest) = text.split_once(BEGIN)?;
+fn filled(text: &str, mark: &str, content: &str) -> Option<String> {
+    let (before, rest) = text.split_once(mark)?;
     let (_, after) = rest.split_once(END)?;
-    Some(format!("{before}{BEGIN}\n{content}\n{END}{after}"))
+    Some(format!("{before}{mark}\n{content}\n{END}{after}"))
 }
 
 #[cfg(test)]
@@ -179,18 +185,18 @@ mod tests {
     fn only_text_between_the_marks_is_replaced() {
         let text = "a\n<!-- compare summary -->\nold\n<!-- end -->\nb\n<!-- end -->\n";
         assert_eq!(
-            filled(text, "new\n").as_deref(),
+            filled(text, SUMMARY, "new\n").as_deref(),
             Some("a\n<!-- compare summary -->\n\nnew\n\n<!-- end -->\nb\n<!-- end -->\n")
         );
-        assert_eq!(filled("a\n", "new"), None);
+        assert_eq!(filled("a\n", SUMMARY, "new"), None);
     }
 
     /// `--write` must find its places when the run ends.
     #[test]
     fn the_documents_have_their_marks() {
-        for document in [DOCUMENT, README] {
+        for (document, mark) in [(DOCUMENT, SUMMARY), (DOCUMENT, SHARDS), (README, SUMMARY)] {
             let text = shell::read(&shell::root().join(document)).expect("the document");
-            assert!(filled(&text, "").is_some(), "{document}");
+            assert!(filled(&text, mark, "").is_some(), "{document}");
         }
     }
 

@@ -90,12 +90,21 @@ impl Session {
     }
 
     pub fn run(mut self) -> Done {
+        self.measure()?;
+        if self.options.write {
+            report::write(&self)?;
+        }
+        self.outcome()
+    }
+
+    /// Measures all rows, and prints their figures.
+    pub fn measure(&mut self) -> Done {
         let planned = estimate::duration(&self.options).min(self.options.time_limit.unwrap_or(Duration::MAX));
         shell::step(&format!(
             "this run takes about {} minutes",
             planned.as_secs().div_ceil(60)
         ));
-        if let Err(why) = turns::run(&mut self) {
+        if let Err(why) = turns::run(self) {
             self.fail(format!("brokers in turns: {why}"));
         }
         self.waiting.retain(|(_, row)| row.stage().is_none());
@@ -112,19 +121,21 @@ impl Session {
                         contender,
                         place,
                     };
-                    run.attempt(&mut self, |session| match row {
+                    run.attempt(self, |session| match row {
                         Row::Disk => run.measure_disk(session),
                         _ => restart::recover(&run, session),
                     });
                 }
-                report::save(&self)?;
+                report::save(self)?;
             }
         }
-        println!("\n{}", report::save(&self)?);
+        println!("\n{}", report::save(self)?);
         self.progress("done");
-        if self.options.write {
-            report::write(&self)?;
-        }
+        Ok(())
+    }
+
+    /// Fails if a measurement has failed.
+    pub fn outcome(&self) -> Done {
         match self.notes.is_empty() {
             true => Ok(()),
             false => Err(format!("{} measurements failed, see above", self.notes.len())),

@@ -1,0 +1,181 @@
+//! `compare shards`: ringlog's throughput and CPU time against its number of shards, as one chart.
+
+use super::broker::Contender;
+use super::case::{Case, Disk, Durability};
+use super::chart::{self, BLUE, ORANGE};
+use super::figures::{CPU, Figures, RATE, number};
+use super::options::Options;
+use super::row::Row;
+use super::session::Session;
+use super::{profile, report};
+use crate::shell::{self, Done};
+
+const SHARD_COUNTS: [usize; 5] = [1, 2, 4, 8, 16];
+pub const ROWS: [Row; 3] = [Row::Spread100x15, Row::Spread100x63, Row::Small];
+const UNITS: [&str; 2] = [RATE, CPU];
+const CHART: &str = "shards.svg";
+
+const PANEL_WIDTH: f64 = 290.0;
+const PANEL_HEIGHT: f64 = 200.0;
+const LEGEND_HEIGHT: f64 = 30.0;
+/// The space around the lines of a panel, for its title and its labels.
+const MARGIN: f64 = 40.0;
+
+pub fn run(options: &Options) -> Done {
+    let (mut measured, mut head) = (Vec::new(), String::new());
+    for shards in SHARD_COUNTS {
+        let mut session = Session::open(Options {
+            shards,
+            ..options.clone()
+        })?;
+        session.measure()?;
+        session.outcome()?;
+        head = report::head(&session, "1 to 16");
+        measured.push(std::mem::take(&mut session.figures));
+    }
+    let chart = svg(&measured);
+    report::put(&profile::folder()?.join(CHART), &chart)?;
+    if !options.write {
+        return Ok(());
+    }
+    let document = shell::root().join(report::DOCUMENT);
+    report::put(&document.with_file_name(CHART), &chart)?;
+    let section = format!("![Throughput and CPU time against the number of shards]({CHART})\n\n{head}");
+    report::fill(&document, report::SHARDS, &section)
+}
+
+/// `measured` has the figures of each of [`SHARD_COUNTS`].
+fn svg(measured: &[Figures]) -> String {
+    let width = PANEL_WIDTH * ROWS.len() as f64;
+    let mut out = chart::begin(width, LEGEND_HEIGHT + PANEL_HEIGHT * UNITS.len() as f64);
+    out.push(chart::text(
+        width / 2.0 - 8.0,
+        20.0,
+        "end",
+        colour(Disk::Local),
+        "local disk",
+    ));
+    out.push(chart::text(
+        width / 2.0 + 8.0,
+        20.0,
+        "start",
+        colour(Disk::Cloud),
+        "cloud disk",
+    ));
+    for (line, unit) in UNITS.into_iter().enumerate() {
+        for (column, row) in ROWS.into_iter().enumerate() {
+            let values = Disk::ALL
+                .map(|disk| Vec::from_iter(measured.iter().map(|figures| median(figures, row, disk, unit))));
+            let (left, top) = (
+                PANEL_WIDTH * column as f64,
+                LEGEND_HEIGHT + PANEL_HEIGHT * line as f64,
+            );
+            out.extend(panel(left, top, &format!("{}: {unit}", row.name()), &values));
+        }
+    }
+    out.join("\n") + "\n</svg>\n"
+}
+
+/// The figure with fsync, which is the default.
+fn median(figures: &Figures, row: Row, disk: Disk, unit: &str) -> Option<f64> {
+    let durability = Some(Durability::Fsync);
+    let case = Case {
+        row,
+        disk,
+        durability,
+    };
+    let figure = figures
+        .lines
+        .iter()
+        .find(|figure| figure.case == case && figure.unit == unit)?;
+    figure.median(Contender::Ringlog)
+}
+
+/// One line for each of [`Disk::ALL`]. The scale begins at zero, so that noise does not look like a trend.
+fn panel(left: f64, top: f64, title: &str, values: &[Vec<Option<f64>>; 2]) -> Vec<String> {
+    let highest = values
+        .iter()
+        .flatten()
+        .flatten()
+        .fold(f64::MIN_POSITIVE, |max, value| value.max(max));
+    let zero = top + PANEL_HEIGHT - MARGIN;
+    let step = (PANEL_WIDTH - 2.0 * MARGIN) / (SHARD_COUNTS.len() - 1) as f64;
+    let x = |at: usize| (left + MARGIN + step * at as f64).round();
+    let y = |value: f64| (zero - value / highest * (PANEL_HEIGHT - 2.0 * MARGIN)).round();
+    let middle = left + PANEL_WIDTH / 2.0;
+    let mut out = vec![
+        chart::text(middle, top + 14.0, "middle", "inherit", title),
+        chart::text(middle, zero + 30.0, "middle", "inherit", "shards"),
+        format!(
+            r##"<path d="M{} {zero}H{}" stroke="#59636e"/>"##,
+            x(0),
+            x(SHARD_COUNTS.len() - 1)
+        ),
+    ];
+    for (at, shards) in SHARD_COUNTS.iter().enumerate() {
+        out.push(chart::text(
+            x(at),
+            zero + 15.0,
+            "middle",
+            "inherit",
+            &shards.to_string(),
+        ));
+    }
+    for (index, disk) in Disk::ALL.into_iter().enumerate() {
+        let mut points = Vec::new();
+        for (at, value) in values[index].iter().enumerate() {
+            let Some(value) = *value else { continue };
+            points.push(format!("{},{}", x(at), y(value)));
+            // The labels of two lines that lie close together must not overlap.
+            let is_upper = (Some(value), index) > (values[1 - index][at], 1 - index);
+            let label_y = y(value) + if is_upper { -7.0 } else { 16.0 };
+            out.push(chart::text(
+                x(at),
+                label_y,
+                "middle",
+                colour(disk),
+                &number(value),
+            ));
+        }
+        let (points, colour) = (points.join(" "), colour(disk));
+        out.push(format!(
+            r#"<polyline points="{points}" fill="none" stroke="{colour}" stroke-width="2"/>"#
+        ));
+    }
+    out
+}
+
+fn colour(disk: Disk) -> &'static str {
+    match disk {
+        Disk::Local => BLUE,
+        Disk::Cloud => ORANGE,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A chart with the figures of the page cache, or with a scale that hides a fall, would flatter ringlog.
+    #[test]
+    fn the_lines_have_the_figures_with_fsync_on_a_scale_from_zero() {
+        let measured = [100.0, 100.0, 100.0, 50.0, 25.0].map(|rate| {
+            let mut figures = Figures::default();
+            for (durability, rate) in [(Durability::PageCache, 999.0), (Durability::Fsync, rate)] {
+                let case = Case {
+                    row: ROWS[0],
+                    disk: Disk::Cloud,
+                    durability: Some(durability),
+                };
+                figures.add(case, "load", RATE, Contender::Ringlog, rate);
+            }
+            figures
+        });
+        let svg = svg(&measured);
+        assert!(
+            svg.contains(r#"points="40,70 93,70 145,70 198,130 250,160""#),
+            "{svg}"
+        );
+        assert!(svg.contains(">25<") && !svg.contains(">999<"));
+    }
+}
