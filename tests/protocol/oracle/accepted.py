@@ -62,6 +62,13 @@ def beside_an_error(difference):
     return any(structure.get("error_code", "NONE") != "NONE" for structure in difference.within)
 
 
+def behind_a_release(difference):
+    """A test of an acquired record: Kafka's answer has an earlier one that is delivered again."""
+    acquired = difference.within[0]["acquired_records"]
+    return isinstance(difference.kafka, dict) and any(
+        one["delivery_count"] > 1 and one["offset"] < difference.kafka["offset"] for one in acquired)
+
+
 def is_error(code):
     return code != "NONE"
 
@@ -172,6 +179,7 @@ ENTRIES = [
          ("DescribeAcls|DeleteAcls", CODE, {"closed", "NONE"}, ANYTHING, sent("_filter': 0|'operation': 99")),
          ("AlterShareGroupOffsets", CODE, "UNKNOWN_SERVER_ERROR", "NONE", sent("'partition_index': -1")),
          ("DescribeShareGroupOffsets", CODE, "UNKNOWN_SERVER_ERROR", "NONE", about("group_id", "")),
+         ("OffsetFetch", CODE, "UNKNOWN_SERVER_ERROR", "UNKNOWN_MEMBER_ID", sent("'member_id': None, 'member_epoch': [0-9]")),
          ("Metadata", ".*", ANYTHING, ANYTHING, sent(r"v1[01] .*'topic_id'"))),
     *row("the other fields of an answer with an error",
          ("Fetch", "responses.partitions.(high_watermark|last_stable_offset|log_start_offset)", -1, ANYTHING, beside_an_error),
@@ -224,8 +232,7 @@ ENTRIES = [
          ("StreamsGroupDescribe", "groups.topology.subtopologies.state_changelog_topics.partitions", 0, ANYTHING),
          ("StreamsGroupHeartbeat", "active_tasks.*", ANYTHING, ANYTHING, joins_again, DIVERGES)),
     *row("a ShareFetch after a release",
-         ("ShareFetch", "responses.partitions.acquired_records", having("delivery_count", "1"), MISSING,
-          about("acquired_records", ".*'delivery_count': [2-9].*"), DIVERGES)),
+         ("ShareFetch", "responses.partitions.acquired_records", ANYTHING, MISSING, behind_a_release, DIVERGES)),
     *row("ListGroups with the state `NotReady`",
          ("ListGroups", "groups", MISSING, having("protocol_type", "streams"), sent("'NotReady'"))),
     *row("an acknowledgement of offsets beyond the delivered records",
