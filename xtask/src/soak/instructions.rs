@@ -39,7 +39,7 @@ const LOADS: [(Load, u64); 3] = [
             arguments: "latency --in-flight 1 --batch-records 1 --rate 50",
             records: 300,
         },
-        40_000,
+        38_000,
     ),
 ];
 
