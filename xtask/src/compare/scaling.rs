@@ -23,6 +23,7 @@ const MARGIN: f64 = 40.0;
 
 pub fn run(options: &Options) -> Done {
     let (mut measured, mut head) = (Vec::new(), String::new());
+    let [first, .., last] = SHARD_COUNTS;
     for shards in SHARD_COUNTS {
         let mut session = Session::open(Options {
             shards,
@@ -30,7 +31,9 @@ pub fn run(options: &Options) -> Done {
         })?;
         session.measure()?;
         session.outcome()?;
-        head = report::head(&session, "1 to 16");
+        if shards == last {
+            head = report::head(&session, &format!("{first} to {last}"));
+        }
         measured.push(std::mem::take(&mut session.figures));
     }
     let chart = svg(&measured);

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use operations::Parsed;
-use operations::quota::{QUOTAS, parse_quota};
+use operations::quota::{parse_quota, quota_names};
 
 use super::entity::EntityArgs;
 use crate::arguments::parse_pair;
@@ -73,12 +73,12 @@ fn warn_of_unknown<'a>(names: impl Iterator<Item = &'a String>) {
 }
 
 fn check_name(name: &str) -> Result<(), String> {
-    match nearest(name, QUOTAS.into_iter()) {
+    match nearest(name, quota_names().into_iter()) {
         Some(meant) if meant == name => Ok(()),
         Some(meant) => Err(format!("unknown quota {name}; did you mean {meant}?")),
         None => Err(format!(
             "unknown quota {name}: expected one of {}",
-            QUOTAS.join(", ")
+            quota_names().join(", ")
         )),
     }
 }

@@ -4,6 +4,7 @@ use client::{AskError, Cluster, refused, retry, text};
 use config::Unit;
 use kafka_protocol::messages::AlterClientQuotasRequest;
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
+use metadata::client_quota::{CONNECTION_CREATION_RATE, QuotaKey};
 use serde_json::json;
 
 use super::entity::Entity;
@@ -11,13 +12,10 @@ use crate::arguments::parse_pair;
 use crate::{Answer, Error, FLATTEN, OPERAND, Parsed, request, units};
 
 /// Kafka's names of all quotas.
-pub const QUOTAS: [&str; 5] = [
-    "producer_byte_rate",
-    "consumer_byte_rate",
-    "request_percentage",
-    "controller_mutation_rate",
-    "connection_creation_rate",
-];
+pub fn quota_names() -> Vec<&'static str> {
+    let of_clients = QuotaKey::ALL.map(QuotaKey::name);
+    [&of_clients[..], &[CONNECTION_CREATION_RATE]].concat()
+}
 
 request! {
     pub struct Set: "quota set" -> usize {

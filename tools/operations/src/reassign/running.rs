@@ -11,10 +11,9 @@ use crate::balance;
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct Running {
-    /// The moves of operators, and all other moves that the balancer does not confirm as its own, such as
-    /// those of topics that the user may not describe.
+    /// The moves that the balancer has not reported as its own. It reports none for a topic that the user may not describe.
     pub of_operators: BTreeMap<Key, Ongoing>,
-    /// With the replicas before the move.
+    /// The balancer's moves, each with the replicas before it.
     pub of_balancer: BTreeMap<Key, Vec<i32>>,
 }
 

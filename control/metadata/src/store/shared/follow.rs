@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use types::Offset;
 
-use super::log::{Accepted, Backoff, Shared};
+use super::log::{Accepted, Shared, StoreBackoff};
 use super::value::{self, Epochs, Head};
 use crate::store::error::LogFault;
 use crate::store::kv::{Change, KeyValue, Order, Revision, WatchEvent};
@@ -19,14 +19,14 @@ const ENTRIES_AT_ONCE: usize = 32;
 
 /// Runs until the log fails.
 pub(super) async fn run(shared: Rc<Shared>, mut after: Revision) {
-    let mut backoff = Backoff::default();
+    let mut backoff = StoreBackoff::default();
     loop {
         let watch = shared.store.watch(&shared.keys.followed(), after).await;
         match watch {
             Ok(mut watch) => loop {
                 match watch.next().await {
                     WatchEvent::Changes(changes) => {
-                        backoff = Backoff::default();
+                        backoff = StoreBackoff::default();
                         match shared.apply(&changes) {
                             Ok(Accepted::Next | Accepted::Known) => {}
                             Ok(Accepted::Gap) => break,
@@ -34,12 +34,12 @@ pub(super) async fn run(shared: Rc<Shared>, mut after: Revision) {
                         }
                     }
                     WatchEvent::Touched => {
-                        backoff = Backoff::default();
+                        backoff = StoreBackoff::default();
                         if shared.catch_up().await.is_err() {
                             return;
                         }
                     }
-                    WatchEvent::Progress(_) => backoff = Backoff::default(),
+                    WatchEvent::Progress(_) => backoff = StoreBackoff::default(),
                     WatchEvent::Compacted => {
                         tracing::info!("the store has deleted the watched history: reading everything again");
                         break;
@@ -64,7 +64,7 @@ pub(super) async fn run(shared: Rc<Shared>, mut after: Revision) {
 impl Shared {
     /// Reads the controller and the new entries of the log. Returns the revision from which to watch.
     pub(super) async fn catch_up(&self) -> Result<Revision, LogFault> {
-        let mut backoff = Backoff::default();
+        let mut backoff = StoreBackoff::default();
         let known_end = self.state.borrow().end_offset;
         let (controller, epoch) = (self.keys.controller(), self.keys.controller_epoch());
         let both = crate::store::kv::KeyRange {

@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::entry::{self, VALUE_BYTES_MAX};
 use super::keys::Keys;
-use super::log::Backoff;
+use super::log::StoreBackoff;
 use super::open::{SharedConfig, new_id, read, read_range};
 use super::outage::no_space;
 use super::value::{self, Epoch, Epochs, Head, SnapshotHead};
@@ -248,7 +248,7 @@ impl<'a> Import<'a> {
 
     /// `false`: a key had another version, perhaps because an earlier sending has succeeded.
     async fn write(&self, steps: Vec<Step>) -> Result<bool, OpenError> {
-        let (transaction, mut backoff) = (Transaction { steps }, Backoff::default());
+        let (transaction, mut backoff) = (Transaction { steps }, StoreBackoff::default());
         let why = loop {
             match self.store.transact(&transaction).await {
                 Outcome::Done(_) => return Ok(true),

@@ -406,7 +406,7 @@ impl Shared {
 
     /// Retries however long the store is away.
     pub(super) async fn get(&self, key: &str) -> Option<KeyValue> {
-        let mut backoff = Backoff::default();
+        let mut backoff = StoreBackoff::default();
         loop {
             match self.store.get(key).await {
                 Ok(found) => return found,
@@ -422,7 +422,7 @@ impl Shared {
         order: Order,
         limit: usize,
     ) -> Vec<KeyValue> {
-        let mut backoff = Backoff::default();
+        let mut backoff = StoreBackoff::default();
         loop {
             match self.store.range(range, order, limit).await {
                 Ok(found) => return found.entries,
@@ -473,14 +473,14 @@ impl Drop for WritePermit {
 /// Increasing pauses between calls to a store that does not answer. Short at first, since most outages are an
 /// election in the store.
 #[derive(Default)]
-pub(super) struct Backoff {
+pub(super) struct StoreBackoff {
     tries: u32,
     /// When the next log message is due. `metadata::service` has already reported the wait; this message adds
     /// the reason.
     log_at: Option<Instant>,
 }
 
-impl Backoff {
+impl StoreBackoff {
     const DELAYS: types::Backoff = types::Backoff::from_millis(5, 500);
     const LOG_AFTER: Duration = Duration::from_secs(2);
     const LOG_INTERVAL: Duration = Duration::from_secs(30);

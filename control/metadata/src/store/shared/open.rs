@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use super::follow;
 use super::keys::Keys;
-use super::log::{Backoff, Shared, State, StoreMetaLog};
+use super::log::{Shared, State, StoreBackoff, StoreMetaLog};
 use super::outage::no_space;
 use super::position::{Position, PositionFile};
 use super::registration;
@@ -112,7 +112,7 @@ async fn cluster_id(
     known: Option<&Position>,
 ) -> Result<String, OpenError> {
     let key = keys.cluster_id();
-    let mut backoff = Backoff::default();
+    let mut backoff = StoreBackoff::default();
     loop {
         if let Some(found) = read(store, &key).await? {
             let found =
@@ -223,7 +223,7 @@ async fn log(store: &Store, keys: &Keys, known: Option<&Position>) -> Result<(He
 /// A confirmed read: an old value would look like a store that has gone back. Retries however long the store is away, but not if it
 /// rejects us.
 pub(super) async fn read(store: &Store, key: &str) -> Result<Option<KeyValue>, OpenError> {
-    let mut backoff = Backoff::default();
+    let mut backoff = StoreBackoff::default();
     loop {
         match store.get_confirmed(key).await {
             Ok(found) => return Ok(found),
@@ -238,7 +238,7 @@ pub(super) async fn read_range(
     range: &KeyRange,
     limit: usize,
 ) -> Result<Vec<KeyValue>, OpenError> {
-    let mut backoff = Backoff::default();
+    let mut backoff = StoreBackoff::default();
     loop {
         match store.range(range, Order::Ascending, limit).await {
             Ok(found) => return Ok(found.entries),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::{Either, select};
 
-use super::log::{Backoff, Shared};
+use super::log::{Shared, StoreBackoff};
 use super::open::read;
 use super::outage::no_space;
 use super::value::{self, Registration};
@@ -46,7 +46,7 @@ pub(super) async fn enter(
     member: &Member,
     lease_ttl: Duration,
 ) -> Result<LeaseId, OpenError> {
-    let mut backoff = Backoff::default();
+    let mut backoff = StoreBackoff::default();
     let mut lease = grant(store, lease_ttl).await?;
     // The store has lengthened the other's lease as it has ours.
     let longest = lease.ttl.max(lease_ttl);
@@ -84,7 +84,7 @@ pub(super) async fn enter(
 }
 
 async fn grant(store: &Store, lease_ttl: Duration) -> Result<Lease, OpenError> {
-    let mut backoff = Backoff::default();
+    let mut backoff = StoreBackoff::default();
     let ttl = lease_ttl.max(store.limits().lease_min);
     loop {
         match store.grant(ttl).await {

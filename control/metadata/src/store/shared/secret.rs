@@ -2,7 +2,7 @@
 //! write the metadata anyway.
 
 use super::keys::Keys;
-use super::log::{Backoff, Shared};
+use super::log::{Shared, StoreBackoff};
 use super::open::{read, read_range};
 use super::outage::no_space;
 use super::value::{self, Registration};
@@ -16,7 +16,7 @@ const BROKERS_MAX: usize = 10_000;
 /// Reads the secret for `member`. Makes it if there is none: the cluster is new, or of an earlier version.
 pub(super) async fn learn(store: &Store, keys: &Keys, member: &Member) -> Result<(), OpenError> {
     let key = keys.secret();
-    let mut backoff = Backoff::default();
+    let mut backoff = StoreBackoff::default();
     while !member.secret.is_learned() {
         if let Some(found) = read(store, &key).await? {
             let secret = value::decode_secret(&found.value).map_err(|what| OpenError::Value {

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use types::{Offset, Timestamp};
 use uuid::Uuid;
 
-use super::log::{Backoff, Shared, StoreMetaLog};
+use super::log::{Shared, StoreBackoff, StoreMetaLog};
 use super::outage::no_space;
 use super::value::SnapshotHead;
 use crate::image::ClusterImage;
@@ -28,7 +28,7 @@ impl StoreMetaLog {
     /// See [`crate::store::MetaLog::snapshot`].
     pub async fn snapshot(&self) -> Result<Option<Snapshot>, OpenError> {
         let shared = self.shared();
-        let mut backoff = Backoff::default();
+        let mut backoff = StoreBackoff::default();
         let mut reads = 0;
         loop {
             shared.read_snapshot_head().await?;
@@ -164,7 +164,7 @@ impl Shared {
     /// Retries one step until its result is certain: applied or rejected.
     async fn settle_snapshot(&self, step: Step) -> Result<(), SnapshotError> {
         let transaction = Transaction { steps: vec![step] };
-        let mut backoff = Backoff::default();
+        let mut backoff = StoreBackoff::default();
         let mut why = String::new();
         for _ in 0..TRIES {
             match self.transact(&transaction).await {
@@ -236,7 +236,7 @@ impl Shared {
     }
 
     async fn delete(&self, range: &KeyRange) {
-        let mut backoff = Backoff::default();
+        let mut backoff = StoreBackoff::default();
         for _ in 0..TRIES {
             match self.store.delete_range(range).await {
                 Ok(()) => return,

@@ -7,7 +7,7 @@ use types::{ControllerEpoch, Offset, Timestamp};
 use uuid::Uuid;
 
 use super::entry;
-use super::log::{Accepted, Backoff, Leading, Shared, StoreMetaLog};
+use super::log::{Accepted, Leading, Shared, StoreBackoff, StoreMetaLog};
 use super::outage::no_space;
 use super::value::{self, Epoch, Epochs, Head};
 use crate::record::Record;
@@ -88,7 +88,7 @@ impl StoreMetaLog {
 impl Shared {
     async fn take_over(&self, predecessor: Option<ControllerEpoch>) -> Result<ControllerEpoch, LeadError> {
         let attempt = Uuid::from_u64_pair(reactor::random_u64(), reactor::random_u64());
-        let mut backoff = Backoff::default();
+        let mut backoff = StoreBackoff::default();
         let mut closed = None;
         loop {
             if let Some(fault) = self.state.borrow().fault.clone() {
@@ -348,7 +348,7 @@ impl Shared {
         entry: &Entry,
         transaction: Transaction,
     ) -> Result<Option<Version>, AppendError> {
-        let mut backoff = Backoff::default();
+        let mut backoff = StoreBackoff::default();
         let mut in_doubt = false;
         loop {
             let closed = match self.settle(&transaction, &mut in_doubt).await {
@@ -462,7 +462,7 @@ impl Shared {
             },
         ];
         let transaction = Transaction { steps };
-        let mut backoff = Backoff::default();
+        let mut backoff = StoreBackoff::default();
         for _ in 0..RESIGN_TRIES {
             match self.transact(&transaction).await {
                 Outcome::Done(_) => break,
@@ -487,7 +487,7 @@ impl Shared {
     /// Sends a transaction until it has an answer, however long that takes. Sets `in_doubt` if a sending got
     /// no answer and may still succeed.
     async fn settle(&self, transaction: &Transaction, in_doubt: &mut bool) -> Settled {
-        let mut backoff = Backoff::default();
+        let mut backoff = StoreBackoff::default();
         loop {
             match self.transact(transaction).await {
                 Outcome::Done(versions) => return Settled::Done(versions),

@@ -4,7 +4,7 @@ use client::{Activity, Throttled};
 use futures_util::future::join;
 use maud::{Markup, html};
 use operations::number;
-use operations::quota::{self, Entity, IP, PARTS, QUOTAS, Quota, parse_quota};
+use operations::quota::{self, Entity, IP, PARTS, Quota, parse_quota, quota_names};
 
 use super::tabs;
 use crate::failure::Failure;
@@ -83,7 +83,7 @@ fn dialog(visit: &Visit) -> Markup {
                 (form::checkbox(default, false, &format!("Default {}", label.to_ascii_lowercase())))
             }
         }
-        (form::field("Quota", form::select("quota", "", QUOTAS.map(|quota| (quota, quota))), ""))
+        (form::field("Quota", form::select("quota", "", quota_names().into_iter().map(|quota| (quota, quota))), ""))
         (limit_field(""))
     };
     Action::new("Set quota", Link::to("set-quota"))
