@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use client::Cluster;
-use config::MirrorLink;
+use config::{MirrorLink, MirrorSelection};
 use metadata::acl::{AclBinding, Host};
 use metadata::controller::{ADOPTS_SETTINGS, ApiError, MirrorChange, mirror_notes, mirror_topics};
 use metadata::image::ClusterImage;
@@ -27,14 +27,19 @@ pub(super) struct SourceAcls {
     pub beyond_selection: Vec<AclBinding>,
 }
 
-/// The selected topics that have no mirror yet. Empty if the link's topics do not decide which ACLs it copies.
+/// Whether the link may create mirrors, and its topics decide which ACLs it copies.
+pub fn needs_upcoming_topics(node: &Node, link: &MirrorLink) -> bool {
+    !link.topics.is_empty() && !link.skips_acls && !link.is_closed && node.config.authorization.is_some()
+}
+
+/// The selected topics that have no mirror yet, if the link [needs them](needs_upcoming_topics).
 pub async fn upcoming_topics(
     main: &Rc<Router>,
     node: &Node,
     link: &MirrorLink,
     topics: &SourceTopics,
 ) -> BTreeSet<String> {
-    if link.topics.is_empty() || link.skips_acls || link.is_closed || node.config.authorization.is_none() {
+    if !needs_upcoming_topics(node, link) {
         return BTreeSet::new();
     }
     let names = topics.all().iter().map(|topic| topic.name.clone());
@@ -62,31 +67,68 @@ pub async fn sync_access(
         return outcome;
     };
     outcome.is_complete = true;
-    let mirrors = || mirror_topics(&image, &link.name);
-    if link.is_closed && !mirrors().any(|(_, mark)| mark.phase.is_read_only()) {
+    if link.is_closed && !mirror_topics(&image, &link.name).any(|(_, mark)| mark.phase.is_read_only()) {
         return outcome;
     }
     match selection(link) {
         Ok(selection) => {
-            let scope = AclScope {
-                link,
-                selection: &selection,
-                topics: mirrors().map(|(topic, _)| topic.name.to_string()).lean_collect(),
-                upcoming,
-            };
+            let scope = scope(&image, link, &selection, upcoming);
             if let Err(error) = adopt(main, &image, &scope).await {
                 outcome.fail(rejected("the adoption of its ACLs and quotas", &error));
             }
-            if let Some(acls) = read_acls(node, source, &scope, &mut outcome).await
-                && let Err(error) = local::command(main, link, MirrorChange::SyncAcls(acls.bindings)).await
-            {
-                outcome.fail(rejected("the source's ACLs", &error));
-            }
+            copy_acls(main, node, source, &scope, &mut outcome).await;
         }
         Err(problem) => outcome.fail(problem),
     }
     Box::pin(quotas::sync(main, source, link, &mut outcome)).await;
     outcome
+}
+
+/// Copies the ACLs before the [`upcoming_topics`] get their mirrors. After an error they must get none: a wider ALLOW would open them
+/// until their DENY arrives.
+pub async fn protect_upcoming(
+    main: &Rc<Router>,
+    node: &Node,
+    source: &Cluster,
+    link: &MirrorLink,
+    upcoming: BTreeSet<String>,
+) -> Result<(), Problem> {
+    let Some(image) = local::image(main).await else {
+        return Ok(());
+    };
+    let (selection, mut outcome) = (selection(link)?, AccessOutcome::default());
+    let scope = scope(&image, link, &selection, upcoming);
+    copy_acls(main, node, source, &scope, &mut outcome).await;
+    outcome.obstacle_to_mirrors().map_or(Ok(()), Err)
+}
+
+fn scope<'a>(
+    image: &ClusterImage,
+    link: &'a MirrorLink,
+    selection: &'a MirrorSelection,
+    upcoming: BTreeSet<String>,
+) -> AclScope<'a> {
+    let topics = mirror_topics(image, &link.name).map(|(topic, _)| topic.name.to_string());
+    AclScope {
+        link,
+        selection,
+        topics: topics.lean_collect(),
+        upcoming,
+    }
+}
+
+async fn copy_acls(
+    main: &Rc<Router>,
+    node: &Node,
+    source: &Cluster,
+    scope: &AclScope<'_>,
+    outcome: &mut AccessOutcome,
+) {
+    if let Some(acls) = read_acls(node, source, scope, outcome).await
+        && let Err(error) = local::command(main, scope.link, MirrorChange::SyncAcls(acls.bindings)).await
+    {
+        outcome.fail(rejected("the source's ACLs", &error));
+    }
 }
 
 /// On the way back, the ACLs, quotas and group configs from before the failover become the link's, once. Otherwise an ACL that the active

@@ -17,7 +17,7 @@ mod sizes;
 mod source_topics;
 mod topics;
 
-pub use access::{sync_access, upcoming_topics};
+pub use access::{needs_upcoming_topics, protect_upcoming, sync_access, upcoming_topics};
 pub use adoption::lift_fences;
 pub use check::check;
 pub use outcome::{AccessOutcome, TopicsOutcome};

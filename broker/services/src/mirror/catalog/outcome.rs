@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::AskError;
-use mirror::{Omission, Problem, TopicProblem, summarize_omissions, summarize_problems};
+use mirror::{Omission, Problem, ProblemKind, TopicProblem, summarize_omissions, summarize_problems};
 use net::client::ClientError;
 use types::{ErrorCode, LeanCollect};
 
@@ -117,6 +117,12 @@ impl AccessOutcome {
         self.problems.push(TopicProblem { topic: None, problem });
     }
 
+    /// The problem for which new mirrors wait. A link that may not list ACLs copies its topics without them, and reports that.
+    pub(super) fn obstacle_to_mirrors(self) -> Option<Problem> {
+        let mut problems = self.problems.into_iter().map(|found| found.problem);
+        problems.find(|problem| problem.kind != ProblemKind::Denied)
+    }
+
     /// Records why the source has not listed its ACLs or its quotas. The copies here stay as they are.
     pub(super) fn fail_to_list(&mut self, what: &str, error: &AskError) {
         let lacks_api = matches!(
@@ -129,6 +135,25 @@ impl AccessOutcome {
         } else {
             self.has_lost_source |= error.code().is_none();
             self.fail(problem_of(error));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: a mirror is readable without its DENY, or a link that may not list ACLs copies no topic.
+    #[test]
+    fn new_mirrors_wait_for_all_problems_of_acls_but_a_denial() {
+        let obstacle = |kind| {
+            let mut outcome = AccessOutcome::default();
+            outcome.fail(Problem::new(kind, "", ""));
+            outcome.obstacle_to_mirrors().map(|problem| problem.kind)
+        };
+        assert_eq!(obstacle(ProblemKind::Denied), None);
+        for kind in [ProblemKind::Unreachable, ProblemKind::Other] {
+            assert_eq!(obstacle(kind), Some(kind));
         }
     }
 }

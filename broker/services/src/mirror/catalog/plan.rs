@@ -91,6 +91,10 @@ impl<'a> Plan<'a> {
             if matches!(verdict, Verdict::Create | Verdict::TooLate | Verdict::Taken) {
                 plan.outcome.unmirrored.insert(name.to_owned());
             }
+            if let (Verdict::Create | Verdict::Taken, Some(problem)) = (&verdict, &topics.obstacle) {
+                plan.outcome.fail(Some(name), problem.clone());
+                continue;
+            }
             match verdict {
                 Verdict::Ignore if local.is_none() && topics.selection.skips_vendor_topic(name) => {
                     plan.omit(

@@ -11,12 +11,15 @@ use crate::mirror::source::problem_of;
 pub struct SourceTopics {
     listing: TopicListing,
     pub(super) selection: MirrorSelection,
+    /// The reason why none of them gets a mirror in this pass. Existing mirrors still get partitions and configs.
+    pub obstacle: Option<Problem>,
 }
 
 /// Sends one Metadata request, which creates no topic.
 pub async fn list_source_topics(source: &Cluster, link: &MirrorLink) -> Result<SourceTopics, Problem> {
     Ok(SourceTopics {
         selection: selection(link)?,
+        obstacle: None,
         listing: source.list_topics().await.map_err(|error| problem_of(&error))?,
     })
 }

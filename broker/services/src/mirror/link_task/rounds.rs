@@ -25,7 +25,7 @@ pub async fn copy_topics(host: &Host, link_task: &LinkTask) {
     let (mut kept, mut last) = (None, TopicsOutcome::default());
     let mut backoff = AdoptionBackoff::default();
     let mut configs_due_at = reactor::now();
-    // An interrupted round may not have copied their DENYs.
+    // The link's selection may have changed, and with it the DENYs that its topics need.
     link_task.upcoming.take();
     loop {
         let (view, began) = (link_task.view(), reactor::now());
@@ -75,13 +75,18 @@ async fn topics_round(
     backoff: &mut AdoptionBackoff,
 ) -> Result<TopicsOutcome, Problem> {
     let source = host.source(&view.link, kept.take()).await?;
-    let topics = catalog::list_source_topics(&source, &view.link).await?;
+    let mut topics = catalog::list_source_topics(&source, &view.link).await?;
     let upcoming = catalog::upcoming_topics(&host.main, &host.node, &view.link, &topics).await;
-    let has_new_topics = !upcoming.is_subset(&link_task.upcoming.borrow());
-    link_task.upcoming.replace(upcoming);
-    // A wider ALLOW would open a new mirror until its DENY arrives. The loop of ACLs reports the problems of such a pass.
-    if has_new_topics {
-        sync_access(host, link_task, &source, view).await;
+    if upcoming.is_subset(&link_task.upcoming.borrow()) {
+        link_task.upcoming.replace(upcoming);
+    } else {
+        let _turn = link_task.access_turn.reserve(1).await;
+        let protecting =
+            catalog::protect_upcoming(&host.main, &host.node, &source, &view.link, upcoming.clone());
+        topics.obstacle = Box::pin(protecting).await.err();
+        if topics.obstacle.is_none() {
+            link_task.upcoming.replace(upcoming);
+        }
     }
     let syncing = catalog::sync_topics(
         &host.main, &host.node, &source, &view.link, &topics, configs, backoff,
@@ -121,18 +126,17 @@ async fn access_round(
     kept: &mut Option<Cluster>,
 ) -> Result<AccessOutcome, Problem> {
     let source = host.source(&view.link, kept.take()).await?;
-    let outcome = sync_access(host, link_task, &source, view).await;
+    let _turn = link_task.access_turn.reserve(1).await;
+    let mut upcoming = link_task.upcoming.borrow().clone();
+    // `mirror create` makes the first mirrors itself, so no pass may bring an ALLOW without their DENYs.
+    if catalog::needs_upcoming_topics(&host.node, &view.link) {
+        let topics = catalog::list_source_topics(&source, &view.link).await?;
+        upcoming.extend(catalog::upcoming_topics(&host.main, &host.node, &view.link, &topics).await);
+    }
+    let syncing = catalog::sync_access(&host.main, &host.node, &source, &view.link, upcoming);
+    let outcome = Box::pin(syncing).await;
     *kept = (!outcome.has_lost_source).then_some(source);
     Ok(outcome)
-}
-
-async fn sync_access(host: &Host, link_task: &LinkTask, source: &Cluster, view: &LinkView) -> AccessOutcome {
-    let _turn = link_task.access_turn.reserve(1).await;
-    let upcoming = link_task.upcoming.borrow().clone();
-    Box::pin(catalog::sync_access(
-        &host.main, &host.node, source, &view.link, upcoming,
-    ))
-    .await
 }
 
 /// A failover interrupts the running round, and clamps only when the round's commits have ended. Timeline of the loss otherwise: a round

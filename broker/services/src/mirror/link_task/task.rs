@@ -27,7 +27,7 @@ pub struct LinkTask {
     pub(super) groups_due: Notify,
     /// The next round of topics reads all configs.
     pub(super) are_configs_due: Cell<bool>,
-    /// Selected topics that have no mirror yet. Their DENYs are copied before them.
+    /// Selected topics that have no mirror yet, and whose DENYs have been copied.
     pub(super) upcoming: RefCell<BTreeSet<String>>,
     /// One pass of ACLs runs at a time. An older one would remove the DENYs of a newer one.
     pub(super) access_turn: Budget,
