@@ -6,6 +6,7 @@
 //! | entry at the end of its log | append | |
 //! | entry beyond the end of its log | skip | the batch before it was not durable, so neither was acknowledged; or see the next row |
 //! | the log ends before records that were durable | raise its recovery point, report | they are lost, and the opening of the log sees it |
+//! | the log ends before records that a truncation was removing | nothing | they were removed on purpose |
 //! | missing frame that may have been in flight | replay what fits | neither it nor a later one was acknowledged |
 //! | missing frame that was durable | replay what fits, report | the segments may have the lost records |
 //! | frame below the newest `replay_from` | skip | its entries were synced in segments before that |

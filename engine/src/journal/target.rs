@@ -12,7 +12,6 @@ use super::owner::Owner;
 use super::replay::{Loss, Replayed};
 use crate::batch::BatchHeader;
 use crate::directory::stray_dir;
-use crate::log::TailFindings;
 use crate::log::epoch_cache::EpochCache;
 use crate::log::file_name::{FileKind, FileName, LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, Suffix};
 use crate::log::flush::write_epochs;
@@ -20,6 +19,7 @@ use crate::log::partition_metadata;
 use crate::log::producer_recovery;
 use crate::log::recovery::{self, RecoveryRules};
 use crate::log::reuse::receipt::Receipt;
+use crate::log::{TailFindings, TruncationNotes};
 use types::{Offset, Timestamp, TopicIdPartition};
 
 /// Entries are collected into writes of this size. Thousands of partitions may be open for replay at once.
@@ -34,6 +34,7 @@ pub(super) struct Target {
     end_offset: Offset,
     /// Everything below was synced, according to the checkpoint and the partition's files.
     synced: Option<Offset>,
+    interrupted: TruncationNotes,
     /// The log was truncated after the entries were made, so they prove nothing about it.
     has_diverged: bool,
     pub(super) findings: TailFindings,
@@ -94,6 +95,7 @@ impl Target {
             partition,
             end_offset: found.end_offset,
             synced: found.synced,
+            interrupted: found.interrupted,
             has_diverged: false,
             findings: found.findings,
             segment: found.last,
@@ -169,7 +171,8 @@ impl Target {
     /// The records that the log still lacks after all entries. The journal proves that it was durable up to `durable_end`.
     pub(super) fn loss(&self, durable_end: Offset) -> Option<Loss> {
         let durable_end = self.synced.max((!self.has_diverged).then_some(durable_end))?;
-        (durable_end > self.end_offset).then_some(Loss {
+        let lacking = self.end_offset..durable_end;
+        (!lacking.is_empty() && !self.interrupted.explain(&lacking)).then_some(Loss {
             end: self.end_offset,
             durable_end,
         })

@@ -74,6 +74,7 @@ pub mod transaction_index;
 mod transaction_summary;
 mod trash;
 pub(crate) mod truncate;
+mod truncation_notes;
 pub(crate) mod window;
 mod write_slots;
 
@@ -101,4 +102,5 @@ pub use tier::{RemotePart, Tiering, UploadSource};
 pub use time_lookup::TimestampOffset;
 pub use transaction_index::AbortedTransaction;
 pub use truncate::TruncateError;
+pub use truncation_notes::TruncationNotes;
 pub use window::ScanError;

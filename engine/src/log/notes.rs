@@ -10,6 +10,7 @@ use reactor::{File, OpenMode, disk};
 use super::handle::Log;
 use super::purge::Purge;
 use super::state::State;
+use super::truncation_notes::TruncationNotes;
 use types::Offset;
 
 const HAS_GAPS: &str = "ringlog-has-gaps";
@@ -24,6 +25,7 @@ pub(crate) struct Notes {
     pub(super) purges: Vec<Purge>,
     /// See [`super::seamless`].
     pub(super) seamless_from: Option<Offset>,
+    pub(super) truncations: TruncationNotes,
     is_torn: bool,
     refetch: Option<Range<Offset>>,
 }
@@ -43,11 +45,11 @@ impl Notes {
             self.seamless_from = self.seamless_from.max(Some(Offset(from)));
             return true;
         }
-        match (name, parse_refetch(name)) {
+        match (name, name.strip_prefix(REFETCH).and_then(parse_offsets)) {
             (HAS_GAPS, _) => self.has_gaps = true,
             (TORN, _) => self.is_torn = true,
             (_, Some(offsets)) => self.refetch = Some(offsets),
-            (_, None) => return false,
+            (_, None) => return self.truncations.read_name(name),
         }
         true
     }
@@ -118,8 +120,9 @@ impl State {
     }
 }
 
-fn parse_refetch(name: &str) -> Option<Range<Offset>> {
-    let (from, below) = name.strip_prefix(REFETCH)?.split_once('-')?;
+/// Parses `<from>-<below>`.
+pub(super) fn parse_offsets(text: &str) -> Option<Range<Offset>> {
+    let (from, below) = text.split_once('-')?;
     let offsets = Offset(from.parse().ok()?)..Offset(below.parse().ok()?);
     (!offsets.is_empty()).then_some(offsets)
 }

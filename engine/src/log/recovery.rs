@@ -94,6 +94,7 @@ use super::synced_segments;
 use super::tail::{last_batch_end, read_tail};
 use super::tier::remote_part::{RemoteFile, RemotePart};
 use super::transaction_index::TransactionIndexes;
+use super::truncation_notes::TruncationNotes;
 use super::window::ScanError;
 use crate::journal::{Owner, aside};
 use crate::planted::{self, Bug};
@@ -135,6 +136,8 @@ pub struct RecoveryReport {
     pub first_gap: Option<Offset>,
     /// Everything below was synced, according to the checkpoint, the partition's files and the records that were set aside.
     pub synced: Option<Offset>,
+    /// The truncations that a crash has interrupted. The checkpoints and the journal may still have their offsets.
+    pub interrupted: TruncationNotes,
 }
 
 impl RecoveryReport {
@@ -270,6 +273,7 @@ pub(crate) struct FoundEnd {
     pub(crate) end_offset: Offset,
     /// Everything below was synced, according to the checkpoint and the partition's files.
     pub(crate) synced: Option<Offset>,
+    pub(crate) interrupted: TruncationNotes,
     pub(crate) findings: TailFindings,
     /// Base offset and valid bytes of the last segment, if there is one.
     pub(crate) last: Option<(Offset, u64)>,
@@ -300,6 +304,7 @@ pub(crate) fn find_end(
     Ok(FoundEnd {
         end_offset,
         synced,
+        interrupted: recovery.notes.truncations.clone(),
         findings: recovery.report.tail_findings(),
         last: last.map(|segment| (segment.base_offset, segment.size_bytes)),
         are_epochs_stale: !recovery.may_do_without_epochs()
@@ -375,6 +380,7 @@ impl Recovery {
         self.end_reuse(&[])?;
         self.report.leftovers = leftovers::finish(&self.dir).map_err(|error| self.scan_error(error))?;
         self.list_segments()?;
+        self.report.interrupted = self.notes.truncations.clone();
         self.report.missing = self.missing_offsets();
         self.report.synced = self.start.recovery_point.max(self.synced);
         self.read_epochs()?;

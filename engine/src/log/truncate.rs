@@ -9,6 +9,7 @@
 
 use std::future::poll_fn;
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
@@ -28,6 +29,7 @@ use super::state::State;
 use super::tail::floor_position;
 use super::tier::bootstrap::Bootstrap;
 use super::tier::remote_part::RemoteFile;
+use super::truncation_notes;
 use super::window::{SCAN_BYTES, ScanError, Window};
 use crate::journal::format::{EntryHeader, EntryKind};
 use types::Offset;
@@ -58,7 +60,7 @@ impl Log {
     /// truncation is on stable storage when the future resolves. Commits that wait for truncated records fail.
     ///
     /// The caller must append nothing meanwhile. Before its next append, it must write the lower recovery point to the
-    /// checkpoint file: a start trusts everything below the recovery point in that file.
+    /// checkpoint file, and then call [`Log::finish_truncations`]: a start trusts everything below the recovery point in that file.
     ///
     /// If the log start is inside the truncated batch, it moves back to the new end, as in Kafka. The log must accept
     /// the leader's batch there, and a start would put the whole log aside if the log start were after the end.
@@ -157,6 +159,7 @@ impl Log {
             let (dir, partition) = (state.dir.clone(), state.partition.clone());
             (dir, partition, rules, start, segments, state.tier.part)
         };
+        let old_end = self.end_offset();
         let reloaded = reactor::background(move || {
             let failed = |source| OpenError::Io {
                 partition: partition.clone(),
@@ -170,7 +173,7 @@ impl Log {
             };
             let start = match cut {
                 Cut::To(to) => {
-                    let end = cut_files(&dir, &segments, to).map_err(failed)?;
+                    let end = cut_files(&dir, &segments, to..old_end).map_err(failed)?;
                     if start.log_start > Some(end) {
                         forget_remote_part().map_err(failed)?;
                     }
@@ -181,6 +184,7 @@ impl Log {
                     }
                 }
                 Cut::All { start: at } => {
+                    truncation_notes::store(&dir, Offset::ZERO..old_end.max(at)).map_err(failed)?;
                     remove_files(&dir, &segments).map_err(failed)?;
                     forget_remote_part().map_err(failed)?;
                     OpenState {
@@ -310,6 +314,11 @@ fn remove_files(dir: &Path, segments: &[(Offset, u64)]) -> io::Result<()> {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
     }
+    remove_segments(dir, segments)
+}
+
+/// Removes the last segment first, and syncs the directory.
+fn remove_segments(dir: &Path, segments: &[(Offset, u64)]) -> io::Result<()> {
     for (base, _) in segments.iter().rev() {
         for kind in FileKind::OF_SEGMENT
             .into_iter()
@@ -324,30 +333,22 @@ fn remove_files(dir: &Path, segments: &[(Offset, u64)]) -> io::Result<()> {
     disk::sync_dir(dir)
 }
 
-/// Removes the segments after `to`, last one first, and truncates the one that holds it. Syncs everything, and returns
-/// the new end of the log.
-fn cut_files(dir: &Path, segments: &[(Offset, u64)], to: Offset) -> io::Result<Offset> {
-    let kept = segments.partition_point(|(base, _)| *base <= to).max(1);
-    for (base, _) in segments.iter().skip(kept).rev() {
-        for kind in FileKind::OF_SEGMENT
-            .into_iter()
-            .chain([FileKind::ProducerSnapshot])
-        {
-            match disk::remove_file(&FileName::new(*base, kind, Suffix::Live).in_dir(dir)) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                _ => {}
-            }
-        }
-    }
-    disk::sync_dir(dir)?;
-    let Some((base, size)) = segments.get(kept - 1).copied() else {
+/// Removes the batch that holds the first of `offsets`, and all later ones. Syncs everything, and returns the new end of the log.
+fn cut_files(dir: &Path, segments: &[(Offset, u64)], offsets: Range<Offset>) -> io::Result<Offset> {
+    let to = offsets.start;
+    let last = segments
+        .partition_point(|(base, _)| *base <= to)
+        .saturating_sub(1);
+    let Some([(base, size), later @ ..]) = segments.get(last..) else {
         return Ok(to);
     };
     let file = File::open(
-        &FileName::new(base, FileKind::Log, Suffix::Live).in_dir(dir),
+        &FileName::new(*base, FileKind::Log, Suffix::Live).in_dir(dir),
         OpenMode::ReadWrite,
     )?;
-    let (position, end) = place_of(dir, &file, base, size, to).map_err(ScanError::into_io)?;
+    let (position, end) = place_of(dir, &file, *base, *size, to).map_err(ScanError::into_io)?;
+    truncation_notes::store(dir, end..offsets.end)?;
+    remove_segments(dir, later)?;
     file.set_len(position)?;
     file.sync_data_blocking()?;
     Ok(end)

@@ -240,10 +240,10 @@ fn the_journals_of_the_last_run_lose_their_records() {
 #[test]
 pub fn an_erasure_cut_off_anywhere_brings_nothing_back() {
     // Returns the number of disk operations before the erasure, and after it.
-    let erase = |disk: &SimDisk, halt_after| {
+    let erase = |disk: &SimDisk, seed, halt_after| {
         let config = SimConfig {
             halt_after,
-            ..SimConfig::new(1)
+            ..SimConfig::new(seed)
         };
         run(disk, config, async {
             let journal = journal().await;
@@ -258,23 +258,26 @@ pub fn an_erasure_cut_off_anywhere_brings_nothing_back() {
             before..disk.operations()
         })
     };
-    let Ok(Outcome::Done(operations)) = erase(&SimDisk::new(), None) else {
-        panic!("the machine has halted");
-    };
-    assert!(operations.end - operations.start >= 2);
-    for operation in operations {
-        let (disk, halt) = (SimDisk::new(), Halt::PowerCut);
-        let outcome = erase(&disk, Some(HaltAfter { halt, operation }));
-        assert!(matches!(outcome, Ok(Outcome::PowerCut)));
-        simulated(&disk, async {
-            let lost = start().frames_lost;
-            let end = log("kept", None).await.end_offset();
-            assert_eq!(
-                (end, lost),
-                (Offset(2), 0),
-                "truncated records are replayed, operation {operation}"
-            );
-        });
+    // The seed decides which blocks a power cut keeps.
+    for seed in 0..8 {
+        let Ok(Outcome::Done(operations)) = erase(&SimDisk::new(), seed, None) else {
+            panic!("the machine has halted");
+        };
+        assert!(operations.end - operations.start >= 2);
+        for operation in operations {
+            let (disk, halt) = (SimDisk::new(), Halt::PowerCut);
+            let outcome = erase(&disk, seed, Some(HaltAfter { halt, operation }));
+            assert!(matches!(outcome, Ok(Outcome::PowerCut)));
+            simulated(&disk, async {
+                let lost = start().frames_lost;
+                let end = log("kept", None).await.end_offset();
+                assert_eq!(
+                    (end, lost),
+                    (Offset(2), 0),
+                    "truncated records are replayed, seed {seed}, operation {operation}"
+                );
+            });
+        }
     }
 }
 

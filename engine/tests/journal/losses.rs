@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::io;
 
 use engine::journal::{Loss, Owner, Owners, Replayed, replay, ring_dir};
-use engine::log::OpenState;
+use engine::log::{Log, OpenState};
 use types::{Offset, TopicIdPartition};
 
 use super::support::*;
@@ -86,6 +86,38 @@ pub fn the_recovery_point_keeps_a_loss() {
             assert_eq!(stored, Some(Offset(after)), "a loss is forgotten");
             assert_eq!(loss(&replayed), Some((0, after)));
         }
+    });
+}
+
+/// Breaks in production: an operator replaces a sound disk; or a note hides the loss of later records.
+#[test]
+fn a_truncation_explains_its_own_offsets_until_it_is_finished() {
+    run(async {
+        let directory = Directory::new();
+        let journal = directory.journal_with(lazy_journal()).await;
+        let log = directory.log("t", config(), &journal).await;
+        for _ in 0..2 {
+            produce(&log, batch(2, 9_000, None)).await;
+        }
+        assert_eq!(log.truncate(Offset(3)).await.unwrap(), Offset(2));
+        let is_loss = |recovery_point| {
+            let crash = directory.crash();
+            let start = OpenState {
+                recovery_point: Some(Offset(recovery_point)),
+                ..OpenState::default()
+            };
+            async move {
+                let (log, report) = Log::open(&crash.dir("t"), config().into(), start, None)
+                    .await
+                    .unwrap();
+                !report
+                    .interrupted
+                    .explain(&(log.end_offset()..Offset(recovery_point)))
+            }
+        };
+        assert_eq!((is_loss(4).await, is_loss(5).await), (false, true));
+        log.finish_truncations().await;
+        assert!(is_loss(4).await);
     });
 }
 

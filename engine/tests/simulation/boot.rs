@@ -309,8 +309,8 @@ async fn open_log(
     let loss = replayed
         .lost
         .get(&TopicIdPartition::new(TOPIC_ID, partition.partition));
-    // A truncation that was interrupted before its checkpoint looks like a loss.
-    let is_explained = loss.is_none() || rotted || cell.borrow().is_frozen;
+    // A full disk takes no note of a truncation.
+    let is_explained = loss.is_none() || rotted || (cell.borrow().is_frozen && world.may_be_full.get());
     world.require(is_explained, invariants::NO_FALSE_ALARM, || {
         format!("{partition}: {loss:?}")
     });

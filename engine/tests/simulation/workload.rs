@@ -648,6 +648,7 @@ async fn truncate(boot: &Boot, number: usize, log: &Log) -> Option<String> {
     if let Err(error) = boot.checkpoint().await {
         return Some(error.to_string());
     }
+    log.finish_truncations().await;
     world.logs[number].borrow_mut().is_frozen = false;
     None
 }

@@ -178,6 +178,19 @@ def run(t, cluster):
         topic.elect(voter)
         topic.check_served()
 
+    with story(t, cluster, "records that a truncation was removing at a crash do not count as lost"):
+        topic = Topic(cluster, "truncated", 1, 20, 1000)
+        follower = cluster[topic.assigned[0][1]]
+        follower.stop()
+        # A crash after these two steps leaves a checkpoint beyond the end of the log.
+        note = topic.segment(0, 1).with_name("ringlog-truncating-8-20")
+        note.touch()
+        os.truncate(topic.segment(0, 1), sum(map(len, topic.sent[:8])))
+        follower.start()
+        topic.check_repaired()
+        assert not note.exists(), "the note would hide a later loss"
+        assert metric(follower, "replica_repairs_total") == 0, follower.tail()
+
     with story(t, cluster, "cluster health names the offsets that the only replica has lost"):
         cluster.create_topic("alone", 1, replicas=1, **{"min.insync.replicas": "1"})
         owner = cluster[cluster.leader_of("alone")]

@@ -33,7 +33,8 @@ impl Loss {
         let remembered = remembered.into_iter().max().flatten();
         let lost_end = remembered
             .filter(|remembered| *remembered > end)
-            .map(|remembered| end..remembered);
+            .map(|remembered| end..remembered)
+            .filter(|lacking| !report.interrupted.explain(lacking));
 
         // Without another replica nothing is gained by doubts.
         let gap = report

@@ -215,7 +215,10 @@ pub async fn write_checkpoint(shard: &Shard, partition: &Partition) -> Result<()
         .await
         {
             Err(error) if error.is_disk_full() && !shard.partitions.is_stopping() => {}
-            written => return Ok(written?),
+            written => {
+                partition.log.finish_truncations().await;
+                return Ok(written?);
+            }
         }
         wait_for_room(partition).await?;
     }

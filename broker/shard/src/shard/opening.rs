@@ -354,7 +354,7 @@ async fn open(
         log.expect_consumer(consumer);
     }
     check_for_loss(shard, key, dir, &log, &report, &last).await?;
-    let needs_reset = shard.replication.damaged.needs_reset(key);
+    let needs_reset = shard.replication.damaged.needs_reset(key) || !report.interrupted.is_empty();
     if needs_reset {
         reset(shard, key, dir, &log, high_watermark).await?;
     }
@@ -435,7 +435,7 @@ async fn check_for_loss(
     Err(OpenFailure::Unreported)
 }
 
-/// Makes the journal and the checkpoints forget the records that a log has lost. A start after a crash would replay them in place of
+/// Makes the journal and the checkpoints forget the records that a log has lost or truncated. A start after a crash would replay them in place of
 /// later ones, and trust later ones that were never synced.
 async fn reset(
     shard: &Shard,
@@ -458,6 +458,7 @@ async fn reset(
         Err(error) if error.is_disk_full() => {}
         written => written?,
     }
+    log.finish_truncations().await;
     shard.replication.damaged.was_reset(key);
     Ok(())
 }
@@ -472,7 +473,8 @@ fn below_tiered_end(log: &Log) -> Option<OpenFailure> {
 /// A compacted log does not know where its backup ends. The backup may have any record that was synced.
 fn below_synced_end(log: &Log, report: &RecoveryReport, state: OpenState) -> Option<OpenFailure> {
     let (end, synced) = (log.end_offset(), report.synced.max(state.recovery_point)?);
-    (end < synced).then_some(OpenFailure::BelowSyncedEnd { end, synced })
+    (end < synced && !report.interrupted.explain(&(end..synced)))
+        .then_some(OpenFailure::BelowSyncedEnd { end, synced })
 }
 
 /// A compacted log must not serve without its first segments. Timeline of the loss otherwise: its log start rises, and the backup

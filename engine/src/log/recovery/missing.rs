@@ -20,7 +20,11 @@ impl Recovery {
             log_start
         };
         if let Some(from) = needed_from.filter(|from| *from < first.base_offset) {
-            return Some(from..first.base_offset);
+            // A log that starts over has its new start in the checkpoint only afterwards.
+            let has_started_over = last.size_bytes == 0
+                && self.segments.len() == 1
+                && self.notes.truncations.explain(&(from..first.base_offset));
+            return (!has_started_over).then_some(from..first.base_offset);
         }
         // An interrupted compaction leaves such indexes, too.
         if self.rules.is_compacted && !self.start.clean {

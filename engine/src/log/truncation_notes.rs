@@ -1,0 +1,96 @@
+//! Empty files that name the offsets which a truncation removes.
+//!
+//! The checkpoints and the journal say that these records are durable until the truncation is complete. Without a note, a start after a
+//! crash would report them as lost, and an operator would replace a sound disk.
+
+use std::io;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use reactor::{File, OpenMode, disk};
+
+use super::fault::{is_disk_full, is_shortage};
+use super::handle::Log;
+use super::notes::parse_offsets;
+use types::Offset;
+
+const PREFIX: &str = "ringlog-truncating-";
+/// The pause while file descriptors or disk space are short.
+const REMOVE_AGAIN_AFTER: Duration = Duration::from_millis(100);
+
+/// The notes of one log. It has several if it was truncated again before its checkpoint was written.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TruncationNotes(Vec<Range<Offset>>);
+
+impl TruncationNotes {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Whether the log lacks these offsets on purpose.
+    pub fn explain(&self, lacking: &Range<Offset>) -> bool {
+        self.0.iter().any(|noted| noted.start <= lacking.start)
+            && self.0.iter().any(|noted| noted.end >= lacking.end)
+    }
+
+    /// Returns whether the file is such a note.
+    pub(super) fn read_name(&mut self, name: &str) -> bool {
+        let offsets = name.strip_prefix(PREFIX).and_then(parse_offsets);
+        offsets.map(|offsets| self.0.push(offsets)).is_some()
+    }
+
+    fn remove(&self, dir: &Path) -> io::Result<()> {
+        for offsets in &self.0 {
+            match disk::remove_file(&path(dir, offsets)) {
+                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+                _ => {}
+            }
+        }
+        disk::sync_dir(dir)
+    }
+}
+
+/// Blocks until the note is on stable storage. A truncation on a full disk does without it.
+pub(super) fn store(dir: &Path, offsets: Range<Offset>) -> io::Result<()> {
+    if offsets.is_empty() {
+        return Ok(());
+    }
+    match File::open(&path(dir, &offsets), OpenMode::Create).and_then(|_| disk::sync_dir(dir)) {
+        Err(error) if is_disk_full(&error) => Ok(()),
+        stored => stored,
+    }
+}
+
+impl Log {
+    /// Removes the notes of truncations. Call it after the checkpoint is written, and before the next append: a note would hide the loss
+    /// of new records at its offsets.
+    #[reactor::boxed(?Send)]
+    pub async fn finish_truncations(&self) {
+        let notes = std::mem::take(&mut self.inner.state.borrow_mut().integrity.notes.truncations);
+        if notes.is_empty() {
+            return;
+        }
+        loop {
+            let (dir, notes) = (self.dir(), notes.clone());
+            let Err(error) = reactor::background(move || notes.remove(&dir)).await else {
+                return;
+            };
+            if self.fault().is_some() {
+                return; // such a log takes no appends
+            }
+            if !is_shortage(&error) {
+                self.inner
+                    .state
+                    .borrow_mut()
+                    .fail("remove truncation note", error);
+                return;
+            }
+            reactor::sleep(REMOVE_AGAIN_AFTER).await;
+        }
+    }
+}
+
+fn path(dir: &Path, offsets: &Range<Offset>) -> PathBuf {
+    dir.join(format!("{PREFIX}{}-{}", offsets.start, offsets.end))
+}
