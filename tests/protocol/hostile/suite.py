@@ -26,6 +26,7 @@ MEMORY_BOUND = 256 << 20 if TARGET == "ringlog" else 2 << 30
 # busy two-core CI machine stops for seconds.
 BYSTANDER_SECONDS = 30.0
 CLOSED = "closed"
+FIND_COORDINATOR = 10
 
 
 class Bystander(threading.Thread):
@@ -508,6 +509,32 @@ def slowness(h):
         with h.connect() as connection:
             once = connection.call(wire.METADATA, 1, wire.metadata_body("hostile"))
             assert connection.call(wire.METADATA, 1, wire.metadata_body(*["hostile"] * 10_000)) == once
+
+    with h.case("a request that repeats a group, a partition or a transactional id gets four answers for it"):
+        if TARGET == "kafka":
+            raise Skip("Kafka answers each repetition")
+
+        def flexible(count, item):
+            return b"\0" + wire.uvarint(count + 1) + item * count
+
+        topic = wire.uvarint(8) + b"hostile"
+        requests = {
+            "DescribeGroups": (15, 0, lambda count: int32(count) + string("g") * count),
+            "OffsetFetch of partitions": (9, 2, lambda count: string("g") + int32(1) + string("hostile") + int32(count) + int32(0) * count),
+            "OffsetFetch of groups": (9, 8, lambda count: flexible(count, b"\2g\0\0") + b"\0\0"),
+            "DescribeProducers": (61, 0, lambda count: b"\0\2" + topic + wire.uvarint(count + 1) + int32(0) * count + b"\0\0"),
+            "DescribeTransactions": (65, 0, lambda count: flexible(count, b"\2t") + b"\0"),
+            "ConsumerGroupDescribe": (69, 0, lambda count: flexible(count, b"\2g") + b"\0\0"),
+            "ShareGroupDescribe": (77, 1, lambda count: flexible(count, b"\2g") + b"\0\0"),
+            "StreamsGroupDescribe": (89, 0, lambda count: flexible(count, b"\2g") + b"\0\0"),
+            "DescribeShareGroupOffsets": (90, 0, lambda count: flexible(count, b"\2g\0\0") + b"\0"),
+        }
+        with h.connect() as connection:
+            wait_until(lambda: connection.call(FIND_COORDINATOR, 0, string("g"))[:2] == int16(0), "a coordinator")
+            wait_until(lambda: connection.commit("g", "hostile", 1) == 0, "the coordinator to load")
+            for name, (key, version, body) in requests.items():
+                three, four, many = (len(connection.call(key, version, body(count))) for count in [3, 4, 10_000])
+                assert three < four == many, (name, three, four, many)
 
     with h.case("thousands of requests without reading an answer"):
         sent, connection = 0, h.connect(timeout=3, receive_buffer=4096)

@@ -10,6 +10,7 @@ use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
 use super::describe_groups::authorized_operations;
+use crate::handling::repeats;
 use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(69, "ConsumerGroupDescribe", (0, 1), |shard, call| {
@@ -23,7 +24,7 @@ pub static API: Api = Api::new(69, "ConsumerGroupDescribe", (0, 1), |shard, call
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: ConsumerGroupDescribeRequest = call.decode()?;
     let mut groups = Vec::with_capacity(request.group_ids.len());
-    for id in request.group_ids {
+    for id in repeats::bounded(request.group_ids) {
         let described = groups::ask(&shard, &call.context, DescribeConsumerGroup(id.clone())).await;
         groups.push(for_client(
             &call,

@@ -10,6 +10,7 @@ use types::{AclOperation, ResourceType};
 
 use super::Api;
 use super::describe_cluster::OPERATIONS_NOT_ASKED;
+use crate::handling::repeats;
 use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(15, "DescribeGroups", (0, 6), |shard, call| {
@@ -21,7 +22,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: DescribeGroupsRequest = call.decode()?;
     let mut groups = Vec::with_capacity(request.groups.len());
     let mut slice = TimeSlice::begin();
-    for id in request.groups {
+    for id in repeats::bounded(request.groups) {
         slice.pause_if_over().await;
         let described = groups::ask(&shard, &call.context, DescribeGroup(id.clone())).await;
         let mut group = described.unwrap_or_else(|code| DescribedGroup::refused(&id, code, None));

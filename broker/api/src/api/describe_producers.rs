@@ -12,6 +12,7 @@ use types::{AclOperation, ErrorCode, ResourceType, TopicIdPartition};
 
 use super::Api;
 use crate::handling::by_partition::{self, AnsweredBy};
+use crate::handling::repeats::Repeats;
 use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(61, "DescribeProducers", (0, 0), |shard, call| {
@@ -21,11 +22,12 @@ pub static API: Api = Api::new(61, "DescribeProducers", (0, 0), |shard, call| {
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: DescribeProducersRequest = call.decode()?;
-    let topics = request
-        .topics
-        .into_iter()
-        .map(|topic| (topic.name, topic.partition_indexes))
-        .collect();
+    let mut repeats = Repeats::default();
+    let topics = request.topics.into_iter().map(|mut topic| {
+        repeats.bound_partitions(&topic.name, &mut topic.partition_indexes);
+        (topic.name, topic.partition_indexes)
+    });
+    let topics = topics.collect();
     let results = by_partition::run(
         &shard,
         &call.context,

@@ -11,6 +11,7 @@ use shard::coordinators::transactions;
 use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
+use crate::handling::repeats;
 use crate::handling::reply::{text, topic_name};
 use crate::request::{Call, Outcome};
 
@@ -25,7 +26,7 @@ pub static API: Api = Api::new(65, "DescribeTransactions", (0, 0), |shard, call|
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: DescribeTransactionsRequest = call.decode()?;
     let mut states = Vec::with_capacity(request.transactional_ids.len());
-    for transactional_id in request.transactional_ids {
+    for transactional_id in repeats::bounded(request.transactional_ids) {
         let id = transactional_id.to_string();
         let found = transactions::ask(&shard, &call.context, &id, DescribeTransaction(id.clone())).await;
         let found = found.and_then(|found| {

@@ -12,6 +12,7 @@ use shard::{Shard, TimeSlice};
 use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
+use crate::handling::repeats::Repeats;
 use crate::handling::{locate, older_clients};
 use crate::request::{Call, Outcome};
 
@@ -29,8 +30,17 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: OffsetFetchRequest = call.decode()?;
     let mut groups = Vec::with_capacity(request.groups.len());
     let mut slice = TimeSlice::begin();
-    for group in request.groups {
+    let mut repeats = Repeats::default();
+    for mut group in request.groups {
         slice.pause_if_over().await;
+        if !repeats.admit(&group.group_id) {
+            continue;
+        }
+        let mut of_group = Repeats::default();
+        for topic in group.topics.iter_mut().flatten() {
+            // The metadata of a commit is a thousand times as long as the number of its partition.
+            of_group.bound_partitions((&topic.name, topic.topic_id), &mut topic.partition_indexes);
+        }
         groups.push(fetch(&shard, &call, group, request.require_stable).await);
     }
     call.reply(&OffsetFetchResponse {

@@ -10,6 +10,7 @@ use types::{AclOperation, ResourceType};
 
 use super::Api;
 use super::consumer_group_describe::for_client;
+use crate::handling::repeats;
 use crate::handling::share_version;
 use crate::request::{Call, Outcome};
 
@@ -24,7 +25,7 @@ pub static API: Api = Api::new(77, "ShareGroupDescribe", (1, 1), |shard, call| {
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: ShareGroupDescribeRequest = call.decode()?;
     let mut groups = Vec::with_capacity(request.group_ids.len());
-    for id in request.group_ids {
+    for id in repeats::bounded(request.group_ids) {
         if let Err(code) = share_version::check(&shard) {
             let message = Some(share_version::DISABLED.to_owned());
             groups.push(DescribedConsumerGroup::refused(&id, code, message));

@@ -26,6 +26,7 @@ use types::{AclOperation, ErrorCode, PartitionId, ResourceType, TopicIdPartition
 use uuid::Uuid;
 
 use super::Api;
+use crate::handling::repeats::Repeats;
 use crate::handling::reply::text;
 use crate::handling::{locate, share_version};
 use crate::request::{Call, Outcome};
@@ -89,8 +90,12 @@ fn key(group: &str, topic_id: Uuid, partition: i32) -> ShareKey {
 async fn describe(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: DescribeShareGroupOffsetsRequest = call.decode()?;
     let mut groups = Vec::with_capacity(request.groups.len());
+    let mut repeats = Repeats::default();
     for group in request.0.groups {
         let id = group.group_id.to_string();
+        if !repeats.admit(&id) {
+            continue;
+        }
         let mut answer = DescribedShareGroupOffsets {
             group_id: text(id.clone()),
             ..DescribedShareGroupOffsets::default()

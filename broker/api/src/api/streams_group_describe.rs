@@ -12,6 +12,7 @@ use types::{AclOperation, ResourceType};
 
 use super::Api;
 use super::describe_groups::authorized_operations;
+use crate::handling::repeats;
 use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(89, "StreamsGroupDescribe", (0, 1), |shard, call| {
@@ -29,7 +30,7 @@ const DESCRIPTION_NOT_STORED: i8 = 1;
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: StreamsGroupDescribeRequest = call.decode()?;
     let mut groups = Vec::with_capacity(request.group_ids.len());
-    for group_id in request.group_ids {
+    for group_id in repeats::bounded(request.group_ids) {
         let group = match groups::ask(&shard, &call.context, DescribeStreamsGroup(group_id.clone())).await {
             Ok(group) => visible(&call, *group),
             Err(code) => DescribedStreamsGroup::refused(&group_id, code, None),

@@ -26,6 +26,7 @@ pub mod older_clients;
 pub mod quorum;
 pub mod reachable_brokers;
 pub mod read_partitions;
+pub mod repeats;
 pub mod reply;
 pub mod sasl_token;
 mod service_access;

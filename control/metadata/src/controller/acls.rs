@@ -55,7 +55,7 @@ impl Controller {
         image: &ClusterImage,
     ) -> Result<Decision, ApiError> {
         let mut deleted: BTreeSet<Uuid> = BTreeSet::new();
-        let mut results = Vec::with_capacity(request.filters.len());
+        let (mut results, mut answered_count) = (Vec::with_capacity(request.filters.len()), 0);
         for filter in request.filters {
             if let Err(error) = filter.check() {
                 results.push(Err(ApiError::new(ErrorCode::InvalidRequest, error.to_string())));
@@ -66,8 +66,9 @@ impl Controller {
                 bindings.push(AclBinding::from(entry));
                 deleted.insert(entry.id);
             }
-            // Checked for each filter: a request can repeat one that selects everything.
-            check_count(bindings.len().max(deleted.len()))?;
+            // Filters may overlap, but a request must not repeat one that selects everything until the memory is full.
+            answered_count += bindings.len();
+            check_count(answered_count.div_ceil(OVERLAP_MAX).max(deleted.len()))?;
             results.push(Ok(bindings));
         }
         let records = deleted.into_iter();
@@ -83,6 +84,9 @@ impl Controller {
         })
     }
 }
+
+/// How many filters may select each entry of the largest deletion.
+const OVERLAP_MAX: usize = 4;
 
 fn check_count(count: usize) -> Result<(), ApiError> {
     if count <= ENTRIES_PER_REQUEST_MAX {

@@ -129,6 +129,11 @@ fn too_many_entries_are_refused_as_a_whole() {
             Ok(vec![binding("t1")])
         ])
     );
+    let repeated = cluster.delete_acls(vec![everything(); 5]);
+    assert_eq!(
+        repeated.map_err(|error| error.code),
+        Err(ErrorCode::PolicyViolation)
+    );
     assert_eq!(cluster.image.acls().len(), 10_000);
 }
 
