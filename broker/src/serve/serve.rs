@@ -120,7 +120,7 @@ pub fn serve(
         IoBackend::Epoll => BackendChoice::Epoll,
     };
     kernel::check();
-    descriptors::raise_limit();
+    descriptors::raise_limit(&config);
     let main = reactor_config(backend, "main".to_owned(), None);
     let timeout = watchdog_timeout(&config);
     let served = |serving: &Serving| {
@@ -362,7 +362,7 @@ async fn run_under<G>(
     });
     let services = services.get_or_init(|| Services::new(&node));
     let view = topic_config::view(&node, &started.image);
-    admission::apply_config(&node.admissions, &memory, &view.dynamic());
+    admission::apply_config(&node, &view.dynamic());
     node.log_dirs.follow_cordon(node.id, &view, &started.image);
     topic_config::configure_listeners(&node, &started.image);
     listeners.publish(&node);

@@ -2,6 +2,7 @@
 and must recover each service."""
 
 import socket
+from contextlib import ExitStack
 
 from broker import RINGLOG, TARGET
 from storage import metric
@@ -75,6 +76,15 @@ def run(t):
             for partition in range(PARTITIONS):
                 found = get(wire, "wide", partition)
                 assert found == [f"first {partition}", f"second {partition}"], found
+
+    with t.case("browsers get a sixteenth of the descriptors"), ExitStack() as stack:
+        form = b"POST /console/topic-create HTTP/1.1\r\nContent-Length: 100\r\nExpect: 100-continue\r\n\r\n"
+        waiting_count = 0
+        for _ in range(FILES // 8):
+            browser = stack.enter_context(socket.create_connection(("127.0.0.1", broker.admin_port), 10))
+            browser.sendall(form)
+            waiting_count += b" 100 " in browser.recv(4096)
+        assert 0 < waiting_count <= FILES // 16, waiting_count
 
     with t.case("a client that leaks connections does not use up the descriptors of logs"):
         with Wire(broker.address) as wire:

@@ -10,12 +10,13 @@ use metadata::client_quota::ClientQuotas;
 use super::admissions::Admissions;
 use super::connection_rates::RateLimits;
 use super::quota::Limits;
+use crate::Node;
 use crate::machine::descriptors;
-use crate::machine::memory_plan::MemoryPlan;
 
 /// Sets the limits. Needs a reactor. Hosts with their own limit may be names; those limits apply once the
 /// names are resolved.
-pub fn apply_config(admissions: &Arc<Admissions>, memory: &MemoryPlan, dynamic: &BrokerDynamic) {
+pub fn apply_config(node: &Node, dynamic: &BrokerDynamic) {
+    let (admissions, memory) = (&node.admissions, &node.memory);
     let mut by_ip = BTreeMap::new();
     let mut names = Vec::new();
     for (host, count) in &dynamic.connection_count_by_host {
@@ -28,7 +29,7 @@ pub fn apply_config(admissions: &Arc<Admissions>, memory: &MemoryPlan, dynamic: 
         // The logs need descriptors, too.
         connections: memory
             .connection_count(dynamic)
-            .min(descriptors::connections_max()),
+            .min(descriptors::connections_max(&node.config)),
         connections_per_ip: dynamic.connection_count_per_ip,
         connections_by_ip: by_ip,
         creation_rate: dynamic.connection_creation_rate,

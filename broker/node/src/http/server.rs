@@ -16,6 +16,7 @@ use super::body::Outgoing;
 use super::slots::{ConnectionSlots, Limits};
 use super::stream::Stream;
 use super::{Connection, Response};
+use crate::machine::descriptors;
 
 /// The body arrives only while somebody reads it, and any thread may do so.
 pub type Request = hyper::Request<hyper::body::Incoming>;
@@ -27,7 +28,7 @@ type Service = dyn Fn(Request, &Connection) -> LocalBoxFuture<'static, Response>
 
 /// Serves connections for ever. The future of a kept request is dropped when its client leaves.
 pub async fn serve(listener: Listener, limits: Limits, service: Rc<Service>) {
-    let slots = ConnectionSlots::new(limits);
+    let slots = ConnectionSlots::new(limits.within(descriptors::http_connections_max()));
     loop {
         let slot = slots.short().await;
         let incoming = match listener.accept().await {

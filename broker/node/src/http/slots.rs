@@ -21,6 +21,20 @@ pub struct Limits {
     pub kept_per_address: usize,
 }
 
+impl Limits {
+    /// Shrinks all numbers of slots alike, so that at most `connection_count` connections are open.
+    pub(super) fn within(self, connection_count: usize) -> Limits {
+        let wanted = self.short + self.kept;
+        let shrink = |count: usize| (count * connection_count.min(wanted) / wanted).max(1);
+        Limits {
+            short: shrink(self.short),
+            kept: shrink(self.kept),
+            kept_per_address: shrink(self.kept_per_address),
+            ..self
+        }
+    }
+}
+
 pub(super) struct ConnectionSlots {
     short: Budget,
     /// When all slots for short connections were last taken.

@@ -3,6 +3,7 @@
 use std::io;
 use std::time::Duration;
 
+use config::BrokerConfig;
 use reactor::FileUse;
 
 /// Descriptors reserved for the logs: half, but at most this many. A guess: ten thousand partitions in use,
@@ -18,23 +19,38 @@ const ENOUGH: u64 = 16_384;
 const CHECK_OFTEN: Duration = Duration::from_millis(20);
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 
-/// Connections that this process accepts, even if `max.connections` is higher. The limit of open files allows
-/// no more.
-pub fn connections_max() -> u32 {
-    let limit = reactor::file_use().map_or(ENOUGH, |used| used.limit);
-    connections_within(limit)
+/// The most connections that an HTTP port serves, however high the limit is.
+const HTTP_CONNECTIONS_MAX: u64 = 1024;
+
+/// Kafka connections that this process accepts, even if `max.connections` is higher. The limit of open files allows no more.
+pub fn connections_max(config: &BrokerConfig) -> u32 {
+    let http_port_count = u64::from(config.admin_listener.is_some()) + u64::from(config.registry.is_some());
+    connections_within(limit(), http_port_count)
 }
 
-fn connections_within(limit: u64) -> u32 {
-    let kept = (limit / 2).min(KEPT_MAX);
+/// Connections of one HTTP port. They count as connections of clients, so that they take no descriptor of the logs.
+pub fn http_connections_max() -> usize {
+    http_connections_within(limit()) as usize
+}
+
+fn limit() -> u64 {
+    reactor::file_use().map_or(ENOUGH, |used| used.limit)
+}
+
+fn connections_within(limit: u64, http_port_count: u64) -> u32 {
+    let kept = (limit / 2).min(KEPT_MAX) + http_port_count * http_connections_within(limit);
     u32::try_from(limit - kept).unwrap_or(u32::MAX)
 }
 
+fn http_connections_within(limit: u64) -> u64 {
+    (limit / 16).min(HTTP_CONNECTIONS_MAX)
+}
+
 /// Raises the limit of open files as far as allowed. Logs a warning if it is still low.
-pub fn raise_limit() {
+pub fn raise_limit(config: &BrokerConfig) {
     match reactor::raise_file_limit() {
         Ok(limit) if limit < ENOUGH => {
-            let connections = connections_within(limit);
+            let connections = connections_max(config);
             tracing::warn!(
                 limit,
                 connections,
@@ -79,10 +95,13 @@ mod tests {
     /// Breaks in production: idle connections of one client keep every partition from opening.
     #[test]
     fn logs_have_reserved_descriptors() {
-        assert_eq!(connections_within(512), 256);
-        assert_eq!(connections_within(1024), 512);
-        assert_eq!(connections_within(100_000), 67_232);
-        assert_eq!(connections_within(1 << 20), (1 << 20) - 32_768);
+        assert_eq!(connections_within(512, 0), 256);
+        assert_eq!(
+            connections_within(1024, 2),
+            512 - 2 * http_connections_within(1024) as u32
+        );
+        assert_eq!(connections_within(100_000, 1), 66_208);
+        assert_eq!(connections_within(1 << 20, 0), (1 << 20) - 32_768);
         let used = |open, limit| is_short(&Ok(FileUse { open, limit }));
         assert!(!used(300, 512) && used(400, 512));
         assert!(!used(1_000_000, 1 << 20) && used(1_045_000, 1 << 20));

@@ -169,7 +169,7 @@ impl Shard {
     }
 
     pub fn set_dynamic(&self, dynamic: BrokerDynamic) {
-        admission::apply_config(&self.node.admissions, &self.node.memory, &dynamic);
+        admission::apply_config(&self.node, &dynamic);
         self.authorization.audit.select(dynamic.audited);
         *self.dynamic.borrow_mut() = dynamic;
     }
