@@ -41,6 +41,8 @@ pub struct Unread {
     pub oldest: Oldest,
     /// The log is open, and remembers a transactional producer.
     pub has_transactions: bool,
+    /// The log has stayed closed since a clean shutdown, so ListOffsets would open it only to tell the same start and end.
+    pub is_unopened: bool,
 }
 
 /// The oldest unread record of some partitions. The default stands for none. Transaction markers are no records.

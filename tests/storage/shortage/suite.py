@@ -1,13 +1,14 @@
 """Local problems while the disk works: no free file descriptor, or a partition directory removed by hand. The broker must keep running,
 and must recover each service."""
 
+import json
 import socket
 from contextlib import ExitStack
 
 from broker import RINGLOG, TARGET
 from storage import metric
 from suite import Skip, command, wait_until
-from wire import Closed, Wire, batch, batches, record, uncompressed_values
+from wire import Closed, Wire, batch, batches, int16, record, string, uncompressed_values
 
 KAFKA_STORAGE_ERROR = 56
 # Before version 6, a fetch gets NOT_LEADER_OR_FOLLOWER instead (KIP-112).
@@ -15,6 +16,8 @@ STORAGE_ERROR_OF_FETCH_V4 = 6
 UNKNOWN_TOPIC_OR_PARTITION = 3
 FILES = 256
 PARTITIONS = 300
+LAGGING = 8
+FIND_COORDINATOR = 10
 
 
 def value(text):
@@ -105,6 +108,21 @@ def run(t):
             except (Closed, OSError):
                 return None
         assert wait_until(served, "new clients to be accepted again") == ["served"]
+        assert broker.stop() == 0
+
+    with t.case("group lag opens no log after a restart"):
+        broker = t.broker({"offsets.topic.num.partitions": "1"})
+        with Wire(broker.address) as wire:
+            assert wire.create_topic("lagging", LAGGING) == 0
+            wait_until(lambda: wire.call(FIND_COORDINATOR, 0, string("g"))[:2] == int16(0), "a coordinator")
+            for partition in range(LAGGING):
+                for text in ["read", "unread"]:
+                    put(wire, "lagging", partition, text)
+                wait_until(lambda at=partition: wire.commit("g", "lagging", 1, at) == 0, "a commit")
+        assert broker.stop() == 0
+        broker.start()
+        lag = json.loads(command([RINGLOG, "group", "lag", "g", "--json", "--bootstrap", broker.bootstrap])[1])
+        assert (lag["total_lag"], metric(broker, "partitions_open")) == (LAGGING, 1), "only the coordinator's log is open"
         assert broker.stop() == 0
 
     with t.case("a topic whose directory was removed by hand can be deleted"):

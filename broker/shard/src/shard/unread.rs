@@ -11,6 +11,7 @@ use std::time::Duration;
 use engine::batch::{Batch, BatchHeader, HEADER_BYTES, TimestampType};
 use engine::log::{Log, ReadError, ReadFrom};
 use net::lag::{Cursor, Lookup, Oldest, Unread};
+use node::log_dirs::LastState;
 use reactor::{Instant, SendChunk};
 use types::{Offset, PartitionId, TopicIdPartition};
 
@@ -105,6 +106,8 @@ impl Shard {
         let mut unread = Unread {
             start: start.0,
             end: end.0,
+            is_unopened: self.partitions.with_last_state(&key, is_as_stopped) == Some(true)
+                && !self.is_in_failed_directory(&key),
             ..Unread::default()
         };
         if lookup == Lookup::Offsets {
@@ -160,6 +163,14 @@ impl Shard {
             Some(last) => Some((last.state.log_start.unwrap_or(Offset::ZERO), last.high_watermark?)),
         })?
     }
+}
+
+/// Whether the checkpoints of a clean shutdown still describe the log, and all its records were committed.
+fn is_as_stopped(last: &LastState) -> bool {
+    let is_committed = last.high_watermark == last.state.recovery_point;
+    // Kafka's checkpoint omits a log start that equals the first segment's.
+    let is_known = last.state.clean && last.state.log_start.is_some();
+    is_known && last.end.is_none() && is_committed && !last.has_failed && !last.is_missing
 }
 
 /// The first record at or after `from`. If only the bucket has it, the oldest local record is a bound. `None`: a read has failed.

@@ -95,15 +95,18 @@ pub(super) async fn bounds(
     topics: &[Topic],
     groups: &[&Progress],
 ) -> Result<(Offsets, Offsets), AskError> {
-    let offsets = async |wanted: BTreeSet<(&str, i32)>, spec| {
-        cluster
-            .offsets_now(topics, |topic, index| wanted.contains(&(topic, index)), spec)
-            .await
+    let complete = async |known: &mut Offsets, mut wanted: BTreeSet<(&str, i32)>, spec| {
+        wanted.retain(|(topic, index)| !known.contains_key(&((*topic).to_owned(), *index)));
+        let is_wanted = |topic: &str, index| wanted.contains(&(topic, index));
+        known.extend(cluster.offsets_now(topics, is_wanted, spec).await?);
+        Ok::<(), AskError>(())
     };
     let all = groups.iter().flat_map(|group| group.keys()).lean_collect();
-    let ends = offsets(all, OffsetSpec::Latest).await?;
+    let (mut firsts, mut ends) = cluster.unopened_bounds(topics, &all).await;
+    complete(&mut ends, all, OffsetSpec::Latest).await?;
     let unread = groups.iter().flat_map(|group| group.unread(&ends)).lean_collect();
-    Ok((offsets(unread, OffsetSpec::Earliest).await?, ends))
+    complete(&mut firsts, unread, OffsetSpec::Earliest).await?;
+    Ok((firsts, ends))
 }
 
 /// A member's pattern is among them. It names no topic, unless it matches that topic.

@@ -9,7 +9,7 @@ use net::lag::{CURSORS_MAX, Cursor, GROUP_BYTES_MAX, GROUPS_MAX, Lookup, Oldest,
 use reactor::join_all;
 use types::LeanCollect;
 
-use super::PartitionLag;
+use super::{Offsets, PartitionLag};
 use crate::glance::in_time;
 use crate::{Cluster, Topic};
 
@@ -89,6 +89,27 @@ impl Cluster {
         found
             .map(|(cursor, unread)| (cursor.partition, unread))
             .lean_collect()
+    }
+
+    /// The first offsets and the ends of those partitions whose logs ListOffsets would have to open.
+    pub(super) async fn unopened_bounds(
+        &self,
+        topics: &[Topic],
+        partitions: &BTreeSet<(&str, i32)>,
+    ) -> (Offsets, Offsets) {
+        let at_end = partitions.iter().map(|(topic, partition)| Cursor {
+            topic: (*topic).to_owned(),
+            partition: *partition,
+            offset: i64::MAX,
+        });
+        let (mut firsts, mut ends) = (Offsets::new(), Offsets::new());
+        for (cursor, unread) in self.unread(topics, at_end.lean_collect(), Lookup::OpenLogs).await {
+            if unread.is_unopened {
+                firsts.insert((cursor.topic.clone(), cursor.partition), unread.start);
+                ends.insert((cursor.topic, cursor.partition), unread.end);
+            }
+        }
+        (firsts, ends)
     }
 
     async fn unread(
