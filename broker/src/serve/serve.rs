@@ -34,7 +34,9 @@ use node::cluster::reachability::Reachability;
 use node::cluster::store::{self, StoreConfigError};
 use node::cluster::transition::Transition;
 use node::listeners::{Listeners, OpenError};
-use node::log_dirs::{self, Checkpoint, Directories, FoundPartitions, Incarnations, Locked, ReplayProgress};
+use node::log_dirs::{
+    self, Checkpoint, DirIndex, Directories, FoundPartitions, Incarnations, Locked, ReplayProgress,
+};
 use node::machine::address::{self, ListenError, PREDECESSOR_TIMEOUT};
 use node::machine::backends::ShardBackends;
 use node::machine::cores::Cores;
@@ -311,15 +313,11 @@ async fn run_under<G>(
     };
     let directories = locked.complete(&started.image)?;
     let own = BrokerId(config.node_id);
-    let recording = is_cluster.then(|| {
-        Incarnations::record(
-            &directories,
-            incarnation_id,
-            started.image.node(own).map(AsRef::as_ref),
-        )
-    });
+    let registered = started.image.node(own).map(AsRef::as_ref);
+    let returned = Incarnations::returned(&directories, registered);
+    let recording = is_cluster.then(|| Incarnations::record(&directories, incarnation_id, registered));
     connector.follow(&started.image, own);
-    let last_run = recover(&directories, &started.image, &config, &life).await?;
+    let last_run = recover(&directories, &started.image, &config, &returned, &life).await?;
     listeners.apply_stored(&started.image, &config).await;
 
     // Start the shards.
@@ -562,12 +560,13 @@ async fn recover(
     directories: &Directories,
     image: &Arc<ClusterImage>,
     config: &Arc<BrokerConfig>,
+    returned: &[DirIndex],
     life: &Life,
 ) -> Result<FoundPartitions, ServeError> {
     let own = BrokerId(config.node_id);
     directories.adopt_checkpoints(image, own)?;
     let retention_check_ms = i64::try_from(config.log.retention_check_interval_ms).unwrap_or(i64::MAX);
-    let mut last_run = directories.find_partitions(image, own, retention_check_ms, |topic| {
+    let mut last_run = directories.find_partitions(image, own, returned, retention_check_ms, |topic| {
         shard::topic_config::is_in_bucket(config, image, topic)
     })?;
     let progress = Arc::new(ReplayProgress::default());

@@ -191,6 +191,29 @@ def run(t, cluster):
         assert not note.exists(), "the note would hide a later loss"
         assert metric(follower, "replica_repairs_total") == 0, follower.tail()
 
+    with story(t, cluster, "a directory that returns in place of its successor has no replica that was rebuilt there"):
+        node = cluster[1]
+
+        def restart_with(*names):
+            assert node.stop() == 0
+            node.settings["log.dirs"] = ",".join(map(str, [node.data_dir, *(node.home / name for name in names)]))
+            node.settings["cordoned.log.dirs"] = str(node.data_dir) if names else ""
+            node.start()
+
+        for name in ["former", "successor"]:
+            (node.home / name).mkdir()
+        restart_with("former")
+        topic = Topic(cluster, "returned", 1, 5, 100)
+        outdated = node.home / "former/returned-0"
+        assert outdated.exists()
+        restart_with("successor")
+        wait_until((node.home / "successor/returned-0").exists, "the replica to be rebuilt")
+        cluster.await_in_sync("returned")
+        restart_with("former")
+        assert f"stray={outdated}." in node.output(), node.tail()
+        restart_with()
+        topic.check_repaired()
+
     with story(t, cluster, "cluster health names the offsets that the only replica has lost"):
         cluster.create_topic("alone", 1, replicas=1, **{"min.insync.replicas": "1"})
         owner = cluster[cluster.leader_of("alone")]

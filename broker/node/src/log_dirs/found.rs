@@ -48,6 +48,7 @@ impl Directories {
         &self,
         image: &ClusterImage,
         own: BrokerId,
+        returned: &[DirIndex],
         retention_check_ms: i64,
         is_in_bucket: impl Fn(&TopicImage) -> bool,
     ) -> Result<FoundPartitions, DirectoryError> {
@@ -55,7 +56,13 @@ impl Directories {
         let folders = self.folders();
         let contested = self.contested(&folders);
         for (index, directory) in self.online() {
-            let result = self.find_in(index, &directory.files(), (image, own), &contested, &mut found);
+            let result = self.find_in(
+                (index, returned.contains(&index)),
+                &directory.files(),
+                (image, own),
+                &contested,
+                &mut found,
+            );
             match result {
                 Err(error) if index != DirIndex::FIRST => self.set().get(index).fail(&error),
                 result => result?,
@@ -98,7 +105,7 @@ impl Directories {
 
     fn find_in(
         &self,
-        index: DirIndex,
+        (index, has_returned): (DirIndex, bool),
         directory: &DataDirectory,
         (image, own): (&ClusterImage, BrokerId),
         contested: &BTreeSet<TopicPartition>,
@@ -125,8 +132,15 @@ impl Directories {
             let of_topic = found.entry(partition.topic.clone()).or_default();
             let other = of_topic.get(&partition.partition);
             let key = TopicIdPartition::new(topic.id, partition.partition);
-            let is_replaced =
-                self.set().assigned(assigned) != Assigned::To(index) && is_recreated(image, key, own);
+            let place = self.set().assigned(assigned);
+            if place == Assigned::Unknown
+                && has_returned
+                && was_rebuilt(directory, &partition, topic, assigned)
+            {
+                rename_stray(directory, &partition, Stray::ExtraCopy)?;
+                continue;
+            }
+            let is_replaced = place != Assigned::To(index) && is_recreated(image, key, own);
             if is_replaced || is_stray(self.set(), directory, &partition, topic, (index, assigned), other)? {
                 rename_stray(directory, &partition, Stray::Unused)?;
                 continue;
@@ -206,6 +220,27 @@ fn is_recreated(image: &ClusterImage, key: TopicIdPartition, own: BrokerId) -> b
             .is_some_and(|partition| {
                 !partition.eligible_leader_replicas.contains(&own) && !partition.last_known_elr.contains(&own)
             })
+}
+
+/// For a folder in a directory that has returned, while the metadata names one that is gone. The folder is outdated, unless an operator has
+/// moved it here: then the directory's checkpoints do not know it.
+///
+/// Timeline of the loss otherwise: the rebuilt replica acknowledges records as the last one in sync. Its directory is removed, and the
+/// outdated folder leads in its place.
+fn was_rebuilt(
+    directory: &DataDirectory,
+    partition: &TopicPartition,
+    topic: &TopicImage,
+    assigned: DirectoryId,
+) -> bool {
+    let has_other_replicas = topic
+        .partitions
+        .get(&partition.partition)
+        .is_some_and(|partition| partition.replicas.len() > 1);
+    has_other_replicas
+        && !assigned.is_reserved()
+        && directory.has_checkpoints_of(&partition.topic, topic.id)
+        && directory.has_checkpoint(partition)
 }
 
 /// Whether the partition must not be served from this directory.
