@@ -2,6 +2,7 @@
 
 from brokers import ADMIN
 from group_requests import SESSION_MS, administer, commit, fetch_offsets, subscription
+from sequence import Diverged
 
 # One, two and three members get equal shares of these, so every assignor gives each the same number.
 PARTITION_COUNT = 6
@@ -98,6 +99,28 @@ class ConsumerGroup(Group):
     def __init__(self, s):
         super().__init__(s)
         self.assignor = s.any(None, "uniform")
+
+    def beat(self, member, version=None, **fields):
+        """A member gets a partition only when its owner has revoked it. So assignors that choose other partitions of the same number
+        can make the answers differ, which ends the sequence."""
+        known = len(self.s.differences)
+        try:
+            return super().beat(member, version, **fields)
+        finally:
+            found = {difference.field.split(".")[0] for difference in self.s.differences[known:]}
+            if found and found <= {"assignment", "member_epoch"} and self.have_other_choices():
+                del self.s.differences[known:]
+                raise Diverged
+
+    def have_other_choices(self):
+        def targets(side):
+            [group] = side.ask(self.DESCRIBE, 0, group_ids=[self.name])["groups"]
+            return {member["member_id"]: sorted(index for topic in member["target_assignment"]["topic_partitions"]
+                                                for index in topic["partitions"]) for member in group["members"]}
+
+        kafka, ringlog = map(targets, self.s.sides)
+        counts = [{member: len(partitions) for member, partitions in found.items()} for found in (kafka, ringlog)]
+        return kafka != ringlog and counts[0] == counts[1]
 
     def joining(self, member):
         return {"instance_id": member.instance, "rack_id": self.s.any(None, "rack"), "rebalance_timeout_ms": SESSION_MS,
