@@ -1,5 +1,6 @@
 """A link between two sides, through `ringlog mirror`. Every failed wait shows the link's status."""
 
+import time
 from contextlib import suppress
 
 import logs
@@ -82,6 +83,17 @@ class Link:
         expected = self.source.committed(group, topic)
         assert expected[0] >= 0, f"{group} has no offset on the source"
         self.wait(lambda: same(self.target.committed(group, topic), expected), f"the offset of {group}")
+
+    def await_safe_offsets(self):
+        """Waits for a copy of the offsets that begins after this call. If the topics are equal, a failover then moves no group back."""
+        called = time.monotonic()
+
+        def has_begun():
+            waited = time.monotonic() - called
+            age = self.status()["groups"]["age_seconds"]
+            return age is not None and age < waited
+
+        self.wait(has_begun, "another copy of the offsets")
 
     def await_problem(self, kind, topic=None):
         """Waits until the status has such a problem, with a cause and a remedy. Returns it."""

@@ -88,6 +88,7 @@ def second_region(scene):
     page.paste("drill", outward)
     outward.await_equal("orders")
     outward.await_offset("billing", "orders")
+    outward.await_safe_offsets()
     page.paste("verify", outward)
 
     # The disaster: the east acknowledges a record while the west is down, and then fails.
