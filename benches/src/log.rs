@@ -3,12 +3,14 @@
 use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::BytesMut;
 use engine::batch::{BatchInfo, Codec, Limits, Origin, validate};
 use engine::directory::PartitionCheckpoint;
 use engine::log::{AppendContext, Durability, Log, LogConfig};
 use engine::{LogDirectory, ShardLogs};
+use reactor::disk;
 use types::{LeaderEpoch, PartitionId, Timestamp, TopicPartition};
 use uuid::Uuid;
 
@@ -55,6 +57,16 @@ impl Opened {
     pub async fn delete(self) {
         self.log.delete().await.expect("a directory that can go");
         self.logs.close().await.expect("a disk that works");
+        // The folder is removed in the background. The next opening would remove the same files, and its round would share the disk.
+        let dir = self.directory.path();
+        let is_deleted = |entry: &disk::DirEntry| entry.name.ends_with("-delete");
+        while disk::read_dir(dir)
+            .expect("a sound directory")
+            .iter()
+            .any(is_deleted)
+        {
+            reactor::sleep(Duration::from_millis(1)).await;
+        }
     }
 }
 
