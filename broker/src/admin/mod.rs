@@ -18,7 +18,6 @@ mod to_console;
 
 use std::net::SocketAddr;
 use std::rc::Rc;
-use std::time::Duration;
 
 use config::{ADMIN_LISTENER, BrokerConfig};
 use futures_util::future::LocalBoxFuture;
@@ -34,15 +33,6 @@ use reactor::BackendChoice;
 use services::Service;
 use shard::{Shard, ShardId};
 
-const CONNECTIONS: Limits = Limits {
-    short: 64,
-    // Browsers open connections that they never use.
-    crowded_timeout: Duration::from_millis(250),
-    // A guess: forty browsers with six connections each.
-    kept: 256,
-    kept_per_address: 96,
-};
-
 /// Serves the port as long as the process runs. `backend` is for the console's thread.
 #[cfg_attr(not(feature = "console"), allow(unused_variables))]
 pub async fn run(listener: Listener, config: BrokerConfig, backend: BackendChoice, life: Rc<Life>) {
@@ -54,7 +44,7 @@ pub async fn run(listener: Listener, config: BrokerConfig, backend: BackendChoic
         console: crate::console::Console::new(backend),
     });
     let service = move |request, connection: &Connection| port.clone().respond(request, connection);
-    http::serve(listener, CONNECTIONS, Rc::new(service)).await;
+    http::serve(listener, Limits::ADMIN, Rc::new(service)).await;
 }
 
 struct Port {

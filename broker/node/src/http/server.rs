@@ -28,7 +28,7 @@ type Service = dyn Fn(Request, &Connection) -> LocalBoxFuture<'static, Response>
 
 /// Serves connections for ever. The future of a kept request is dropped when its client leaves.
 pub async fn serve(listener: Listener, limits: Limits, service: Rc<Service>) {
-    let slots = ConnectionSlots::new(limits.within(descriptors::http_connections_max()));
+    let slots = ConnectionSlots::new(descriptors::http_limits(limits));
     loop {
         let slot = slots.short().await;
         let incoming = match listener.accept().await {

@@ -22,9 +22,31 @@ pub struct Limits {
 }
 
 impl Limits {
+    pub const ADMIN: Limits = Limits {
+        short: 64,
+        // Browsers open connections that they never use.
+        crowded_timeout: Duration::from_millis(250),
+        // A guess: forty browsers with six connections each.
+        kept: 256,
+        kept_per_address: 96,
+    };
+
+    /// A guess: hundreds of applications, many of them behind one proxy. The requests of all connections fit the mailbox of the thread.
+    pub const REGISTRY: Limits = Limits {
+        short: 256,
+        // Applications start together, and the first TLS handshake of a JVM is slow.
+        crowded_timeout: Duration::from_secs(2),
+        kept: 768,
+        kept_per_address: 384,
+    };
+
+    pub(crate) fn connection_count(&self) -> usize {
+        self.short + self.kept
+    }
+
     /// Shrinks all numbers of slots alike, so that at most `connection_count` connections are open.
-    pub(super) fn within(self, connection_count: usize) -> Limits {
-        let wanted = self.short + self.kept;
+    pub(crate) fn within(self, connection_count: usize) -> Limits {
+        let wanted = self.connection_count();
         let shrink = |count: usize| (count * connection_count.min(wanted) / wanted).max(1);
         Limits {
             short: shrink(self.short),

@@ -6,6 +6,8 @@ use std::time::Duration;
 use config::BrokerConfig;
 use reactor::FileUse;
 
+use crate::http::Limits;
+
 /// Descriptors reserved for the logs: half, but at most this many. A guess: ten thousand partitions in use,
 /// and some readers of old segments.
 const KEPT_MAX: u64 = 32_768;
@@ -19,31 +21,30 @@ const ENOUGH: u64 = 16_384;
 const CHECK_OFTEN: Duration = Duration::from_millis(20);
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 
-/// The most connections that an HTTP port serves, however high the limit is.
-const HTTP_CONNECTIONS_MAX: u64 = 1024;
-
 /// Kafka connections that this process accepts, even if `max.connections` is higher. The limit of open files allows no more.
 pub fn connections_max(config: &BrokerConfig) -> u32 {
-    let http_port_count = u64::from(config.admin_listener.is_some()) + u64::from(config.registry.is_some());
-    connections_within(limit(), http_port_count)
+    let admin = config.admin_listener.is_some().then_some(Limits::ADMIN);
+    let registry = config.registry.is_some().then_some(Limits::REGISTRY);
+    connections_within(limit(), admin.into_iter().chain(registry))
 }
 
-/// Connections of one HTTP port. They count as connections of clients, so that they take no descriptor of the logs.
-pub fn http_connections_max() -> usize {
-    http_connections_within(limit()) as usize
+/// The connection slots that an HTTP port gets. They count as connections of clients, so that they take no descriptor of the logs.
+pub fn http_limits(wanted: Limits) -> Limits {
+    http_limits_within(limit(), wanted)
 }
 
 fn limit() -> u64 {
     reactor::file_use().map_or(ENOUGH, |used| used.limit)
 }
 
-fn connections_within(limit: u64, http_port_count: u64) -> u32 {
-    let kept = (limit / 2).min(KEPT_MAX) + http_port_count * http_connections_within(limit);
-    u32::try_from(limit - kept).unwrap_or(u32::MAX)
+fn connections_within(limit: u64, http_ports: impl IntoIterator<Item = Limits>) -> u32 {
+    let slot_count = |wanted| http_limits_within(limit, wanted).connection_count() as u64;
+    let kept = (limit / 2).min(KEPT_MAX) + http_ports.into_iter().map(slot_count).sum::<u64>();
+    u32::try_from(limit.saturating_sub(kept)).unwrap_or(u32::MAX)
 }
 
-fn http_connections_within(limit: u64) -> u64 {
-    (limit / 16).min(HTTP_CONNECTIONS_MAX)
+fn http_limits_within(limit: u64, wanted: Limits) -> Limits {
+    wanted.within(usize::try_from(limit / 16).unwrap_or(usize::MAX))
 }
 
 /// Raises the limit of open files as far as allowed. Logs a warning if it is still low.
@@ -95,13 +96,12 @@ mod tests {
     /// Breaks in production: idle connections of one client keep every partition from opening.
     #[test]
     fn logs_have_reserved_descriptors() {
-        assert_eq!(connections_within(512, 0), 256);
-        assert_eq!(
-            connections_within(1024, 2),
-            512 - 2 * http_connections_within(1024) as u32
-        );
-        assert_eq!(connections_within(100_000, 1), 66_208);
-        assert_eq!(connections_within(1 << 20, 0), (1 << 20) - 32_768);
+        let both = [Limits::ADMIN, Limits::REGISTRY];
+        assert_eq!(connections_within(512, []), 256);
+        assert_eq!(connections_within(1024, both), 512 - 63 - 64);
+        assert_eq!(connections_within(100_000, [Limits::ADMIN]), 67_232 - 320);
+        assert_eq!(connections_within(100_000, both), 67_232 - 320 - 1024);
+        assert_eq!(connections_within(1 << 20, []), (1 << 20) - 32_768);
         let used = |open, limit| is_short(&Ok(FileUse { open, limit }));
         assert!(!used(300, 512) && used(400, 512));
         assert!(!used(1_000_000, 1 << 20) && used(1_045_000, 1 << 20));

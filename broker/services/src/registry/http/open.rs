@@ -2,7 +2,6 @@
 
 use std::net::SocketAddr;
 use std::rc::Rc;
-use std::time::Duration;
 
 use config::{REGISTRY_LISTEN, REGISTRY_LISTENER};
 use futures_util::FutureExt;
@@ -13,15 +12,6 @@ use node::tls::{self, ListenerTlsError};
 use super::hosts::Hosts;
 use super::port::Port;
 use crate::registry::host::Host;
-
-/// A guess: hundreds of applications, many of them behind one proxy. The requests of all connections fit the mailbox of the thread.
-const CONNECTIONS: Limits = Limits {
-    short: 256,
-    // Applications start together, and the first TLS handshake of a JVM is slow.
-    crowded_timeout: Duration::from_secs(2),
-    kept: 768,
-    kept_per_address: 384,
-};
 
 #[derive(Debug, thiserror::Error)]
 pub enum PortError {
@@ -50,6 +40,6 @@ pub async fn open(host: Rc<Host>) -> Result<Option<SocketAddr>, PortError> {
     let port = Rc::new(Port::new(Hosts::new(config, bound), host.clone()));
     let service =
         move |request, connection: &Connection| port.clone().respond(request, connection).boxed_local();
-    reactor::spawn(http::serve(listener, CONNECTIONS, Rc::new(service))).detach();
+    reactor::spawn(http::serve(listener, Limits::REGISTRY, Rc::new(service))).detach();
     Ok(Some(bound))
 }
