@@ -2,9 +2,9 @@
 
 use metadata::broker_settings;
 use metadata::controller::{FEATURE_RANGES, PreviousShutdown, REMOTE_VERSION_FEATURE};
-use metadata::image::SHARDS_FEATURE;
+use metadata::image::{INCARNATIONS_FEATURE, SHARDS_FEATURE};
 use metadata::record::{BrokerEndpoint, FeatureRange};
-use metadata::service::{CONTROL_LISTENER, INCARNATIONS_FEATURE, Registration};
+use metadata::service::{CONTROL_LISTENER, Registration};
 use node::Node;
 use node::cluster::transition;
 use node::listeners::Advertised;

@@ -8,7 +8,6 @@ use std::io;
 use std::path::Path;
 
 use metadata::image::BrokerImage;
-use metadata::service::INCARNATIONS_FEATURE;
 use reactor::{Task, disk};
 use types::DirectoryId;
 use uuid::Uuid;
@@ -55,13 +54,7 @@ impl Incarnations {
     /// The directories that return after the registered process has done without them: they had failed, or were not in `log.dirs`. Call
     /// it before [`Incarnations::record`].
     pub fn returned(directories: &Directories, registered: Option<&BrokerImage>) -> Vec<DirIndex> {
-        let is_recorded = |broker: &&BrokerImage| {
-            broker
-                .features
-                .iter()
-                .any(|feature| feature.name == INCARNATIONS_FEATURE)
-        };
-        let Some(registered) = registered.filter(is_recorded) else {
+        let Some(registered) = registered.filter(|broker| broker.is_named_by_log_dirs()) else {
             return Vec::new();
         };
         let returned = directories.set().online().filter(|(_, dir)| {

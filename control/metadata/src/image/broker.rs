@@ -10,6 +10,10 @@ use types::{BrokerEpoch, BrokerId, DirectoryId};
 /// dedicated controller. No cluster finalizes a level of it.
 pub const SHARDS_FEATURE: &str = "ringlog.shards";
 
+/// A process registers this feature if all its log directories have its incarnation id. Kafka, releases up to 0.4.0 and a process
+/// on a full disk do not, so a directory without their ids is no sign of a copy.
+pub const INCARNATIONS_FEATURE: &str = "ringlog.incarnations";
+
 /// `None` for Kafka, and for releases that know no dedicated controllers.
 pub fn registered_shards(features: &[FeatureRange]) -> Option<usize> {
     let feature = features.iter().find(|feature| feature.name == SHARDS_FEATURE)?;
@@ -44,6 +48,13 @@ impl BrokerImage {
 
     pub fn is_dedicated_controller(&self) -> bool {
         registered_shards(&self.features) == Some(0)
+    }
+
+    /// Whether all log directories of the registered process have its incarnation id.
+    pub fn is_named_by_log_dirs(&self) -> bool {
+        self.features
+            .iter()
+            .any(|feature| feature.name == INCARNATIONS_FEATURE)
     }
 
     /// Whether the registration has exactly these cordoned directories, in any order.

@@ -14,7 +14,7 @@ mod snapshot;
 mod topic;
 mod transaction;
 
-pub use broker::{BrokerImage, SHARDS_FEATURE, registered_shards};
+pub use broker::{BrokerImage, INCARNATIONS_FEATURE, SHARDS_FEATURE, registered_shards};
 pub use cluster::{ClusterImage, MetadataPosition};
 pub use config::{ConfigMap, ConfigResource, ResourceKind};
 pub use delta::{Delta, TopicDelta};

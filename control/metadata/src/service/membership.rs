@@ -24,10 +24,6 @@ use crate::controller::{
 use crate::image::{BrokerImage, Impairment, registered_shards};
 use crate::record::{BrokerEndpoint, FeatureRange};
 
-/// A process registers this feature if all its log directories have its incarnation id. Kafka, releases up to 0.4.0 and a process
-/// on a full disk do not, so a directory without their ids is no sign of a copy.
-pub const INCARNATIONS_FEATURE: &str = "ringlog.incarnations";
-
 /// The details that a broker registers with.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Registration {
@@ -50,10 +46,7 @@ impl Registration {
     /// Timeline of the loss otherwise: the last in-sync replica starts from such a copy, which shows no damage. It leads, and the
     /// other replicas truncate the records that it lacks.
     fn outdated_since(&self, registered: &BrokerImage) -> Vec<DirectoryId> {
-        let mut features = registered.features.iter();
-        if !features.any(|feature| feature.name == INCARNATIONS_FEATURE)
-            || planted::is(Bug::OutdatedCopyTrusted)
-        {
+        if !registered.is_named_by_log_dirs() || planted::is(Bug::OutdatedCopyTrusted) {
             return Vec::new();
         }
         let lacks_it = |ids: &Vec<Uuid>| !ids.contains(&registered.incarnation_id);

@@ -55,7 +55,7 @@ pub use elections::Elections;
 pub use health::{DiskHealth, Health, Unreachable};
 pub use log_reader::{LogPart, LogReader};
 pub use log_writes::{LogWrites, Refusal};
-pub use membership::{INCARNATIONS_FEATURE, Registration};
+pub use membership::Registration;
 pub use metrics::ControlMetrics;
 pub use peers::{ControlNetwork, OpenNetwork, Peer, PeerError, Peers};
 pub use port::{CallError, ControllerHandle, ControllerPort, ServiceFault};
