@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use engine::batch::{BatchInfo, Codec, Limits, Origin, validate};
-use engine::directory::PartitionCheckpoint;
+use engine::directory::{DirName, PartitionCheckpoint};
 use engine::log::{AppendContext, Durability, Log, LogConfig};
 use engine::{LogDirectory, ShardLogs};
 use reactor::disk;
@@ -59,7 +59,7 @@ impl Opened {
         self.logs.close().await.expect("a disk that works");
         // The folder is removed in the background. The next opening would remove the same files, and its round would share the disk.
         let dir = self.directory.path();
-        let is_deleted = |entry: &disk::DirEntry| entry.name.ends_with("-delete");
+        let is_deleted = |entry: &disk::DirEntry| DirName::parse(&entry.name) == DirName::Deleted;
         while disk::read_dir(dir)
             .expect("a sound directory")
             .iter()

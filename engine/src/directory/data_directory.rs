@@ -207,11 +207,12 @@ impl DataDirectory {
         }
     }
 
-    /// Whether a checkpoint names the partition, which shows that it had a log.
-    pub fn has_checkpoint(&self, partition: &TopicPartition) -> bool {
-        self.recovery_points.get(partition).is_some()
-            || self.log_starts.get(partition).is_some()
-            || self.high_watermarks.get(partition).is_some()
+    /// Whether a checkpoint names the partition of the topic with this id, which shows that it had a log.
+    pub fn has_checkpoint(&self, partition: &TopicPartition, topic_id: Uuid) -> bool {
+        self.has_checkpoints_of(&partition.topic, topic_id)
+            && (self.recovery_points.get(partition).is_some()
+                || self.log_starts.get(partition).is_some()
+                || self.high_watermarks.get(partition).is_some())
     }
 
     /// The last checkpointed high watermark of a partition.

@@ -166,9 +166,6 @@ impl Directories {
         for (index, directory) in self.online() {
             let directory = directory.files();
             for topic in image.topics() {
-                if !directory.has_checkpoints_of(&topic.name, topic.id) {
-                    continue;
-                }
                 let found = found.get(&*topic.name);
                 let is_in_bucket = is_in_bucket(topic);
                 for (id, partition) in &topic.partitions {
@@ -179,7 +176,7 @@ impl Directories {
                     }
                     let name = TopicPartition::new(&*topic.name, *id);
                     let key = TopicIdPartition::new(topic.id, *id);
-                    if directory.has_checkpoint(&name) && !is_recreated(image, key, own) {
+                    if directory.has_checkpoint(&name, topic.id) && !is_recreated(image, key, own) {
                         missing.insert(key, read(index, &directory, &name, topic));
                     }
                 }
@@ -237,10 +234,7 @@ fn was_rebuilt(
         .partitions
         .get(&partition.partition)
         .is_some_and(|partition| partition.replicas.len() > 1);
-    has_other_replicas
-        && !assigned.is_reserved()
-        && directory.has_checkpoints_of(&partition.topic, topic.id)
-        && directory.has_checkpoint(partition)
+    has_other_replicas && !assigned.is_reserved() && directory.has_checkpoint(partition, topic.id)
 }
 
 /// Whether the partition must not be served from this directory.
