@@ -146,6 +146,14 @@ pub fn remove_file(path: &Path) -> io::Result<()> {
     fs::remove_file(path)
 }
 
+/// Like [`remove_file`], but a missing file is no error.
+pub fn remove_if_present(path: &Path) -> io::Result<()> {
+    match remove_file(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
+}
+
 pub fn remove_dir_all(path: &Path) -> io::Result<()> {
     #[cfg(feature = "simulation")]
     if let Some(disk) = current_disk() {

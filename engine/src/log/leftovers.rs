@@ -33,7 +33,8 @@ pub struct Leftovers {
     pub swaps_finished: usize,
 }
 
-/// Handles all leftovers of a partition directory. Can be interrupted and run again.
+/// Handles all leftovers of a partition directory. Can be interrupted and run again. A file may vanish meanwhile, because an
+/// earlier log of this process may still be deleting its files.
 pub(crate) fn finish(dir: &Path) -> Result<Leftovers, ScanError> {
     let mut leftovers = Leftovers::default();
     let mut swaps: BTreeMap<Offset, Vec<FileName>> = BTreeMap::new();
@@ -47,12 +48,12 @@ pub(crate) fn finish(dir: &Path) -> Result<Leftovers, ScanError> {
                 Suffix::Live => live.push(name),
                 Suffix::Swap => swaps.entry(name.base_offset).or_default().push(name),
                 Suffix::Cleaned | Suffix::Deleted => {
-                    remove(&dir.join(&entry.name))?;
+                    disk::remove_if_present(&dir.join(&entry.name))?;
                     leftovers.removed += 1;
                 }
             },
             None if entry.name.ends_with(".tmp") => {
-                remove(&dir.join(&entry.name))?;
+                disk::remove_if_present(&dir.join(&entry.name))?;
                 leftovers.removed += 1;
             }
             None => {}
@@ -65,7 +66,7 @@ pub(crate) fn finish(dir: &Path) -> Result<Leftovers, ScanError> {
             leftovers.swaps_finished += 1;
         } else {
             for name in names {
-                remove(&name.in_dir(dir))?;
+                disk::remove_if_present(&name.in_dir(dir))?;
                 leftovers.removed += 1;
             }
         }
@@ -74,14 +75,6 @@ pub(crate) fn finish(dir: &Path) -> Result<Leftovers, ScanError> {
         disk::sync_dir(dir)?;
     }
     Ok(leftovers)
-}
-
-/// A missing file counts as removed: an earlier log of this process may still be deleting its files.
-fn remove(path: &Path) -> io::Result<()> {
-    match disk::remove_file(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        other => other,
-    }
 }
 
 fn finish_swap(
@@ -101,7 +94,7 @@ fn finish_swap(
                 FileKind::OffsetIndex | FileKind::TimeIndex | FileKind::TransactionIndex
             );
         if is_covered && !may_be_new && name.kind != FileKind::ProducerSnapshot {
-            remove(&name.in_dir(dir))?;
+            disk::remove_if_present(&name.in_dir(dir))?;
         }
     }
     // Rename the log last: until then, the next start repeats these steps.
@@ -149,7 +142,7 @@ pub(crate) fn remove_orphans(dir: &Path, base_offsets: &[Offset]) -> io::Result<
             | FileKind::TransactionIndex
             | FileKind::TransactionChecksums
             | FileKind::Quarantine => {
-                remove(&name.in_dir(dir))?;
+                disk::remove_if_present(&name.in_dir(dir))?;
                 removed += 1;
             }
         }
@@ -158,7 +151,7 @@ pub(crate) fn remove_orphans(dir: &Path, base_offsets: &[Offset]) -> io::Result<
     stray_snapshots.sort_unstable();
     stray_snapshots.pop_if(|name| base_offsets.last().is_none_or(|last| name.base_offset > *last));
     for name in stray_snapshots {
-        remove(&name.in_dir(dir))?;
+        disk::remove_if_present(&name.in_dir(dir))?;
         removed += 1;
     }
     Ok(removed)

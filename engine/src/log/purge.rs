@@ -119,10 +119,7 @@ impl Log {
         let stored = reactor::background(move || {
             purge.store(&dir)?;
             for earlier in earlier.into_iter().filter(|earlier| *earlier != purge) {
-                match disk::remove_file(&earlier.path(&dir)) {
-                    Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                    Ok(()) | Err(_) => {}
-                }
+                disk::remove_if_present(&earlier.path(&dir))?;
             }
             disk::sync_dir(&dir)
         })

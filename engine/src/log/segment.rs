@@ -391,10 +391,7 @@ pub(crate) fn scan_index(
 /// Removes both indexes of a segment, because an incomplete one may look complete. The next lookup rebuilds them.
 pub(crate) fn remove_indexes(dir: &Path, base_offset: Offset) -> io::Result<()> {
     for kind in [FileKind::OffsetIndex, FileKind::TimeIndex] {
-        match reactor::disk::remove_file(&FileName::new(base_offset, kind, Suffix::Live).in_dir(dir)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            _ => {}
-        }
+        reactor::disk::remove_if_present(&FileName::new(base_offset, kind, Suffix::Live).in_dir(dir))?;
     }
     Ok(())
 }

@@ -36,10 +36,7 @@ pub(super) fn read(dir: &Path) -> io::Result<Option<Offset>> {
 
 /// Does not sync the directory.
 pub(super) fn remove(dir: &Path) -> io::Result<()> {
-    match disk::remove_file(&dir.join(SYNCED_SEGMENTS)) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => Ok(()),
-    }
+    disk::remove_if_present(&dir.join(SYNCED_SEGMENTS))
 }
 
 fn encode(synced: Offset) -> Vec<u8> {

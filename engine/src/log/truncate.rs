@@ -310,10 +310,7 @@ pub(super) enum Cut {
 /// Removes the leader epochs, which would describe removed records, and all segments, last one first. If this is
 /// interrupted, a start finds a shorter log. Without any segment, it begins where the checkpoint of log starts says.
 fn remove_files(dir: &Path, segments: &[(Offset, u64)]) -> io::Result<()> {
-    match disk::remove_file(&dir.join(LEADER_EPOCH_CHECKPOINT)) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        _ => {}
-    }
+    disk::remove_if_present(&dir.join(LEADER_EPOCH_CHECKPOINT))?;
     remove_segments(dir, segments)
 }
 
@@ -324,10 +321,7 @@ fn remove_segments(dir: &Path, segments: &[(Offset, u64)]) -> io::Result<()> {
             .into_iter()
             .chain([FileKind::ProducerSnapshot])
         {
-            match disk::remove_file(&FileName::new(*base, kind, Suffix::Live).in_dir(dir)) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                _ => {}
-            }
+            disk::remove_if_present(&FileName::new(*base, kind, Suffix::Live).in_dir(dir))?;
         }
     }
     disk::sync_dir(dir)

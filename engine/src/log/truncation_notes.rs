@@ -42,10 +42,7 @@ impl TruncationNotes {
 
     fn remove(&self, dir: &Path) -> io::Result<()> {
         for offsets in &self.0 {
-            match disk::remove_file(&path(dir, offsets)) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                _ => {}
-            }
+            disk::remove_if_present(&path(dir, offsets))?;
         }
         disk::sync_dir(dir)
     }

@@ -76,12 +76,7 @@ pub(super) fn begin(dir: &Path, store: &str, new_id: Uuid) -> Result<Option<Uuid
 /// Ends the first start, because clients are served.
 pub(super) fn end(dir: &Path) -> Result<(), DirectoryError> {
     let path = dir.join(FILE);
-    match disk::remove_file(&path) {
-        Err(source) if source.kind() != io::ErrorKind::NotFound => {
-            Err(DirectoryError::Store { path, source })
-        }
-        _ => Ok(()),
-    }
+    disk::remove_if_present(&path).map_err(|source| DirectoryError::Store { path, source })
 }
 
 /// Whether a first start with this store has left data that cannot be created again: partitions, or topics in

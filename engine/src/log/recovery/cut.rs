@@ -109,10 +109,8 @@ impl Recovery {
             return Ok(());
         };
         self.quarantines.remove(&active);
-        match disk::remove_file(&self.path(active, FileKind::Quarantine)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(self.io("remove quarantine", error)),
-            _ => Ok(()),
-        }
+        disk::remove_if_present(&self.path(active, FileKind::Quarantine))
+            .map_err(|error| self.io("remove quarantine", error))
     }
 
     /// Quarantines the damage in segment number `at`, if that segment was closed and synced. Then returns the base offset of

@@ -87,10 +87,8 @@ pub(super) fn cut_and_forget(dir: &Path, segment: &File, bytes: u64) -> io::Resu
 
 /// If a power cut brought the file back, a start would cut the batches off that have followed since.
 pub(crate) fn forget(dir: &Path) -> io::Result<()> {
-    match disk::remove_file(&dir.join(REUSED_SEGMENT)) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => disk::sync_dir(dir),
-    }
+    disk::remove_if_present(&dir.join(REUSED_SEGMENT))?;
+    disk::sync_dir(dir)
 }
 
 /// The reused segment of a partition, with the end of its own bytes. `None`: no segment is reused. `receipts` are the journal's

@@ -142,10 +142,7 @@ impl RemoteFile {
 
     /// Does not sync the directory.
     pub(crate) fn remove(dir: &Path) -> io::Result<()> {
-        match disk::remove_file(&dir.join(REMOTE_PART)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            _ => Ok(()),
-        }
+        disk::remove_if_present(&dir.join(REMOTE_PART))
     }
 }
 
