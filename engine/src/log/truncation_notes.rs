@@ -60,8 +60,8 @@ pub(super) fn store(dir: &Path, offsets: Range<Offset>) -> io::Result<()> {
 }
 
 impl Log {
-    /// Removes the notes of truncations. Call it after the checkpoint is written, and before the next append: a note would hide the loss
-    /// of new records at its offsets.
+    /// Removes the marker files that name the truncated offsets. Call it after the checkpoint is written, and before the next append:
+    /// a marker file would hide the loss of new records at these offsets.
     #[reactor::boxed(?Send)]
     pub async fn finish_truncations(&self) {
         let notes = std::mem::take(&mut self.inner.state.borrow_mut().integrity.notes.truncations);

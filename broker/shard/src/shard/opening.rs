@@ -435,8 +435,8 @@ async fn check_for_loss(
     Err(OpenFailure::Unreported)
 }
 
-/// Makes the journal and the checkpoints forget the records that a log has lost or truncated. A start after a crash would replay them in place of
-/// later ones, and trust later ones that were never synced.
+/// Makes the journal and the checkpoints forget the records that a log has lost or truncated. A start after a crash would replay them
+/// in place of later ones, and trust later ones that were never synced.
 async fn reset(
     shard: &Shard,
     key: &TopicIdPartition,
