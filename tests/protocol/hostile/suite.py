@@ -517,17 +517,20 @@ def slowness(h):
         def flexible(count, item):
             return b"\0" + wire.uvarint(count + 1) + item * count
 
-        topic = wire.uvarint(8) + b"hostile"
+        def partitions(count):
+            return wire.uvarint(8) + b"hostile" + wire.uvarint(count + 1) + int32(0) * count + b"\0"
+
         requests = {
             "DescribeGroups": (15, 0, lambda count: int32(count) + string("g") * count),
             "OffsetFetch of partitions": (9, 2, lambda count: string("g") + int32(1) + string("hostile") + int32(count) + int32(0) * count),
             "OffsetFetch of groups": (9, 8, lambda count: flexible(count, b"\2g\0\0") + b"\0\0"),
-            "DescribeProducers": (61, 0, lambda count: b"\0\2" + topic + wire.uvarint(count + 1) + int32(0) * count + b"\0\0"),
+            "DescribeProducers": (61, 0, lambda count: b"\0\2" + partitions(count) + b"\0"),
             "DescribeTransactions": (65, 0, lambda count: flexible(count, b"\2t") + b"\0"),
             "ConsumerGroupDescribe": (69, 0, lambda count: flexible(count, b"\2g") + b"\0\0"),
             "ShareGroupDescribe": (77, 1, lambda count: flexible(count, b"\2g") + b"\0\0"),
             "StreamsGroupDescribe": (89, 0, lambda count: flexible(count, b"\2g") + b"\0\0"),
             "DescribeShareGroupOffsets": (90, 0, lambda count: flexible(count, b"\2g\0\0") + b"\0"),
+            "DescribeShareGroupOffsets of partitions": (90, 0, lambda count: flexible(1, b"\2g\2" + partitions(count) + b"\0") + b"\0"),
         }
         with h.connect() as connection:
             wait_until(lambda: connection.call(FIND_COORDINATOR, 0, string("g"))[:2] == int16(0), "a coordinator")
@@ -535,6 +538,9 @@ def slowness(h):
             for name, (key, version, body) in requests.items():
                 three, four, many = (len(connection.call(key, version, body(count))) for count in [3, 4, 10_000])
                 assert three < four == many, (name, three, four, many)
+            twice = (flexible(2, b"\2g\2" + partitions(count) + b"\0") + b"\0\0" for count in [1, 2, 4])
+            two, four, eight = (len(connection.call(9, 8, body)) for body in twice)
+            assert two < four == eight, ("OffsetFetch of a partition in two repetitions of its group", two, four, eight)
 
     with h.case("thousands of requests without reading an answer"):
         sent, connection = 0, h.connect(timeout=3, receive_buffer=4096)

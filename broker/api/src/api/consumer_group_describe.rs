@@ -23,7 +23,7 @@ pub static API: Api = Api::new(69, "ConsumerGroupDescribe", (0, 1), |shard, call
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: ConsumerGroupDescribeRequest = call.decode()?;
-    let mut groups = Vec::with_capacity(request.group_ids.len());
+    let mut groups = Vec::new();
     for id in repeats::bounded(request.group_ids) {
         let described = groups::ask(&shard, &call.context, DescribeConsumerGroup(id.clone())).await;
         groups.push(for_client(

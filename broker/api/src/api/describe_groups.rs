@@ -20,7 +20,7 @@ pub static API: Api = Api::new(15, "DescribeGroups", (0, 6), |shard, call| {
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: DescribeGroupsRequest = call.decode()?;
-    let mut groups = Vec::with_capacity(request.groups.len());
+    let mut groups = Vec::new();
     let mut slice = TimeSlice::begin();
     for id in repeats::bounded(request.groups) {
         slice.pause_if_over().await;

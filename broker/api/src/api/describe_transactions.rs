@@ -25,7 +25,7 @@ pub static API: Api = Api::new(65, "DescribeTransactions", (0, 0), |shard, call|
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: DescribeTransactionsRequest = call.decode()?;
-    let mut states = Vec::with_capacity(request.transactional_ids.len());
+    let mut states = Vec::new();
     for transactional_id in repeats::bounded(request.transactional_ids) {
         let id = transactional_id.to_string();
         let found = transactions::ask(&shard, &call.context, &id, DescribeTransaction(id.clone())).await;

@@ -28,7 +28,7 @@ const TOPIC_ID_SINCE: i16 = 10;
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: OffsetFetchRequest = call.decode()?;
-    let mut groups = Vec::with_capacity(request.groups.len());
+    let mut groups = Vec::new();
     let mut slice = TimeSlice::begin();
     let mut repeats = Repeats::default();
     for mut group in request.groups {
@@ -36,10 +36,10 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         if !repeats.admit(&group.group_id) {
             continue;
         }
-        let mut of_group = Repeats::default();
         for topic in group.topics.iter_mut().flatten() {
             // The metadata of a commit is a thousand times as long as the number of its partition.
-            of_group.bound_partitions((&topic.name, topic.topic_id), &mut topic.partition_indexes);
+            let name = (&group.group_id, &topic.name, topic.topic_id);
+            repeats.bound_partitions(name, &mut topic.partition_indexes);
         }
         groups.push(fetch(&shard, &call, group, request.require_stable).await);
     }

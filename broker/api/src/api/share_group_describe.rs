@@ -24,7 +24,7 @@ pub static API: Api = Api::new(77, "ShareGroupDescribe", (1, 1), |shard, call| {
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: ShareGroupDescribeRequest = call.decode()?;
-    let mut groups = Vec::with_capacity(request.group_ids.len());
+    let mut groups = Vec::new();
     for id in repeats::bounded(request.group_ids) {
         if let Err(code) = share_version::check(&shard) {
             let message = Some(share_version::DISABLED.to_owned());

@@ -89,7 +89,7 @@ fn key(group: &str, topic_id: Uuid, partition: i32) -> ShareKey {
 
 async fn describe(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: DescribeShareGroupOffsetsRequest = call.decode()?;
-    let mut groups = Vec::with_capacity(request.groups.len());
+    let mut groups = Vec::new();
     let mut repeats = Repeats::default();
     for group in request.0.groups {
         let id = group.group_id.to_string();
@@ -137,7 +137,8 @@ async fn describe(shard: Rc<Shard>, mut call: Call) -> Outcome {
                 })
                 .collect(),
         };
-        for (topic_id, name, indexes) in asked {
+        for (topic_id, name, mut indexes) in asked {
+            repeats.bound_partitions((&id, &name), &mut indexes);
             let mut partitions = Vec::with_capacity(indexes.len());
             for index in indexes {
                 partitions.push(described(&shard, &call, existing, (topic_id, &name), index).await);

@@ -29,7 +29,7 @@ const DESCRIPTION_NOT_STORED: i8 = 1;
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: StreamsGroupDescribeRequest = call.decode()?;
-    let mut groups = Vec::with_capacity(request.group_ids.len());
+    let mut groups = Vec::new();
     for group_id in repeats::bounded(request.group_ids) {
         let group = match groups::ask(&shard, &call.context, DescribeStreamsGroup(group_id.clone())).await {
             Ok(group) => visible(&call, *group),
