@@ -3,13 +3,13 @@
 import struct
 
 from suite import wait_until
-from wire import Wire, batch, int8, int16, int32, int64, record, request, string, uvarint
+from wire import FIND_COORDINATOR, Wire, batch, int8, int16, int32, int64, record, request, string, uvarint
 
 HOUR_MS = 3_600_000
 # Members stay although they are silent.
 SETTINGS = {f"group.{kind}.{name}": str(HOUR_MS) for kind in ["consumer", "share", "streams"]
             for name in ["session.timeout.ms", "max.session.timeout.ms"]}
-FIND_COORDINATOR, JOIN_GROUP, SYNC_GROUP, INIT_PRODUCER_ID, ADD_PARTITIONS, PRODUCE = 10, 11, 14, 22, 24, 0
+JOIN_GROUP, SYNC_GROUP, INIT_PRODUCER_ID, ADD_PARTITIONS, PRODUCE = 11, 14, 22, 24, 0
 HEARTBEATS = {"consumer": (68, 1), "share": (76, 1), "streams": (88, 0)}
 # No tagged fields, or a null.
 END = NULL = b"\0"

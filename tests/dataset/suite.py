@@ -19,7 +19,7 @@ CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 PARTITIONS = 2
 QUICK_LINES = 200_000
 KILLS = 3
-FIND_COORDINATOR, JOIN_GROUP, LEAVE_GROUP, DESCRIBE_GROUPS = 10, 11, 13, 15
+JOIN_GROUP, LEAVE_GROUP, DESCRIBE_GROUPS = 11, 13, 15
 SILENT_MS = 300_000
 
 
@@ -98,7 +98,7 @@ def joining_together(broker, group, count):
     protocols = wire.string("consumer") + wire.int32(1) + wire.string("range") + wire.int32(len(subscription)) + subscription
     with wire.Wire(broker.address) as connection:
         def join():
-            connection.call(FIND_COORDINATOR, 0, name)  # creates the topic of the offsets
+            connection.call(wire.FIND_COORDINATOR, 0, name)  # creates the topic of the offsets
             answer = Fields(connection.call(JOIN_GROUP, 1, name + 2 * wire.int32(SILENT_MS) + wire.string("") + protocols))
             error, _generation, _protocol, _leader, member = answer.number(2), answer.number(4), answer.text(), answer.text(), answer.text()
             return not error and member

@@ -7,7 +7,7 @@ import socket
 import struct
 import zlib
 
-PRODUCE, FETCH, LIST_OFFSETS, METADATA, OFFSET_COMMIT, API_VERSIONS, CREATE_TOPICS = 0, 1, 2, 3, 8, 18, 19
+PRODUCE, FETCH, LIST_OFFSETS, METADATA, OFFSET_COMMIT, FIND_COORDINATOR, API_VERSIONS, CREATE_TOPICS = 0, 1, 2, 3, 8, 10, 18, 19
 
 # Error codes of the protocol.
 OFFSET_OUT_OF_RANGE, CORRUPT_MESSAGE, UNKNOWN_TOPIC_OR_PARTITION, MESSAGE_TOO_LARGE = 1, 2, 3, 10
@@ -219,6 +219,10 @@ class Wire:
         rest = self.call(LIST_OFFSETS, 1, int32(-1) + int32(1) + string(topic) + int32(1) + int32(partition) + int64(-1))
         error, _, offset = struct.unpack(">hqq", rest[-18:])
         return error, offset
+
+    def has_coordinator(self, group):
+        """Sends FindCoordinator v0, which creates the topic of the offsets."""
+        return self.call(FIND_COORDINATOR, 0, string(group))[:2] == int16(0)
 
     def commit(self, group, topic, offset, partition=0):
         """Commits an offset, without being a member. Returns the error code."""

@@ -3,9 +3,9 @@
 import json
 
 from cluster import Reader
-from sides import FIND_COORDINATOR, INIT_PRODUCER_ID
+from sides import INIT_PRODUCER_ID
 from waiting import eventually, same
-from wire import INVALID_REQUEST, PRODUCE, Wire, batch, int8, int16, int32, int64, produce_body, record, string, uvarint
+from wire import FIND_COORDINATOR, INVALID_REQUEST, PRODUCE, Wire, batch, int8, int16, int32, int64, produce_body, record, string, uvarint
 
 ADD_PARTITIONS_TO_TXN, END_TXN, DESCRIBE_CLUSTER, SERVICE_ADMIN, TAG = 24, 26, 60, 32019, 10_100
 RETRIABLE, INVALID_TXN_STATE, INVALID_PRODUCER_ID_MAPPING = [14, 15, 16, 51], 48, 49

@@ -9,9 +9,9 @@ from cluster import Metadata, Reader
 from librdkafka import Librdkafka
 from suite import command
 from waiting import eventually, same
-from wire import Wire, batch, int8, int16, int32, int64, record, string, uvarint
+from wire import FIND_COORDINATOR, Wire, batch, int8, int16, int32, int64, record, string, uvarint
 
-OFFSET_FETCH, FIND_COORDINATOR, DELETE_RECORDS, INIT_PRODUCER_ID, ELECT_LEADERS, ALTER_REASSIGNMENTS = 9, 10, 21, 22, 43, 45
+OFFSET_FETCH, DELETE_RECORDS, INIT_PRODUCER_ID, ELECT_LEADERS, ALTER_REASSIGNMENTS = 9, 21, 22, 43, 45
 POLICY_VIOLATION = 44
 
 

@@ -6,9 +6,9 @@ from concurrent.futures import ThreadPoolExecutor
 import logs
 from cluster import Reader
 from movers import with_java
-from sides import FIND_COORDINATOR, OFFSET_FETCH
+from sides import OFFSET_FETCH
 from waiting import eventually, same
-from wire import Wire, int32, string
+from wire import FIND_COORDINATOR, Wire, int32, string
 
 COORDINATOR_LOAD_IN_PROGRESS = 14
 

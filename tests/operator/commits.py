@@ -2,9 +2,8 @@
 
 from cluster import Reader
 from suite import wait_until
-from wire import Wire, int8, string
+from wire import FIND_COORDINATOR, Wire, int8, string
 
-FIND_COORDINATOR = 10
 COORDINATOR_NOT_AVAILABLE = 15
 
 

@@ -6,9 +6,9 @@ from broker import RINGLOG
 from cluster import STEADY, Cluster
 from storage import metric
 from suite import command, wait_until
-from wire import OFFSET_OUT_OF_RANGE, Wire, batch, batches, int16, int32, record, string
+from wire import OFFSET_OUT_OF_RANGE, Wire, batch, batches, int32, record, string
 
-FIND_COORDINATOR, ALTER_REPLICA_LOG_DIRS, DESCRIBE_PRODUCERS = 10, 34, 61
+ALTER_REPLICA_LOG_DIRS, DESCRIBE_PRODUCERS = 34, 61
 REPLICA_NOT_AVAILABLE = 9
 
 
@@ -136,7 +136,7 @@ def first_group(t, cluster):
         cluster.kill(3)
         wait_until(lambda: metric(cluster[1], "brokers_fenced") == 1, "broker 3 to be fenced")
         with Wire(cluster[1].address) as wire:
-            wait_until(lambda: wire.call(FIND_COORDINATOR, 0, string("first"))[:2] == int16(0), "a coordinator")
+            wait_until(lambda: wire.has_coordinator("first"), "a coordinator")
         cluster[3].start()
         cluster.await_in_sync("__consumer_offsets")
         assert metric(cluster[1], "internal_topics_short_of_replicas") == 0

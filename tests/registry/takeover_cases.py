@@ -14,10 +14,10 @@ from registries import one_broker, record, request, switch_on
 from shell import Shell
 from storage import SmallDisk, kcat, metric
 from suite import wait_until
-from wire import Wire, int8, int16, int32, int64, string
+from wire import FIND_COORDINATOR, Wire, int8, int16, int32, int64, string
 
 TOPIC = "_schemas"
-FIND_COORDINATOR, INIT_PRODUCER_ID, ADD_PARTITIONS_TO_TXN, END_TXN = 10, 22, 24, 26
+INIT_PRODUCER_ID, ADD_PARTITIONS_TO_TXN, END_TXN = 22, 24, 26
 GZIP, TRANSACTIONAL = 1, 0x10
 SETTINGS = {"log.cleaner.backoff.ms": "100", "transaction.state.log.num.partitions": "1", "offsets.topic.num.partitions": "1"}
 

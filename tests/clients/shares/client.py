@@ -4,9 +4,8 @@ import io
 import struct
 
 from suite import wait_until
-from wire import Wire, uvarint
+from wire import FIND_COORDINATOR, Wire, uvarint
 
-FIND_COORDINATOR = 10
 COORDINATOR_IS_AWAY = (14, 15, 16)
 # No tagged fields, or a null.
 END = NULL = b"\0"

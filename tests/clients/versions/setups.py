@@ -5,9 +5,9 @@ import os
 from broker import TARGET, Broker, free_port
 from cluster import STEADY, Cluster, Reader
 from links import Link
-from sides import FIND_COORDINATOR, Side
+from sides import Side
 from waiting import eventually, same
-from wire import LIST_OFFSETS, Wire, batches, int8, int32, int64, string, uvarint
+from wire import FIND_COORDINATOR, LIST_OFFSETS, Wire, batches, int8, int32, int64, string, uvarint
 
 PARTITIONS = range(3)  # of every topic; the drivers have the same number
 USER, PASSWORD = "application", "its-password"

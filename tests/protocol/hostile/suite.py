@@ -26,7 +26,6 @@ MEMORY_BOUND = 256 << 20 if TARGET == "ringlog" else 2 << 30
 # busy two-core CI machine stops for seconds.
 BYSTANDER_SECONDS = 30.0
 CLOSED = "closed"
-FIND_COORDINATOR = 10
 
 
 class Bystander(threading.Thread):
@@ -533,7 +532,7 @@ def slowness(h):
             "DescribeShareGroupOffsets of partitions": (90, 0, lambda count: flexible(1, b"\2g\2" + partitions(count) + b"\0") + b"\0"),
         }
         with h.connect() as connection:
-            wait_until(lambda: connection.call(FIND_COORDINATOR, 0, string("g"))[:2] == int16(0), "a coordinator")
+            wait_until(lambda: connection.has_coordinator("g"), "a coordinator")
             wait_until(lambda: connection.commit("g", "hostile", 1) == 0, "the coordinator to load")
             for name, (key, version, body) in requests.items():
                 three, four, many = (len(connection.call(key, version, body(count))) for count in [3, 4, 10_000])

@@ -8,7 +8,7 @@ from contextlib import ExitStack
 from broker import RINGLOG, TARGET
 from storage import metric
 from suite import Skip, command, wait_until
-from wire import Closed, Wire, batch, batches, int16, record, string, uncompressed_values
+from wire import Closed, Wire, batch, batches, record, uncompressed_values
 
 KAFKA_STORAGE_ERROR = 56
 # Before version 6, a fetch gets NOT_LEADER_OR_FOLLOWER instead (KIP-112).
@@ -17,7 +17,6 @@ UNKNOWN_TOPIC_OR_PARTITION = 3
 FILES = 256
 PARTITIONS = 300
 LAGGING = 8
-FIND_COORDINATOR = 10
 
 
 def value(text):
@@ -114,7 +113,7 @@ def run(t):
         broker = t.broker({"offsets.topic.num.partitions": "1"})
         with Wire(broker.address) as wire:
             assert wire.create_topic("lagging", LAGGING) == 0
-            wait_until(lambda: wire.call(FIND_COORDINATOR, 0, string("g"))[:2] == int16(0), "a coordinator")
+            wait_until(lambda: wire.has_coordinator("g"), "a coordinator")
             for partition in range(LAGGING):
                 for text in ["read", "unread"]:
                     put(wire, "lagging", partition, text)
