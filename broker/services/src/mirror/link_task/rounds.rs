@@ -77,16 +77,14 @@ async fn topics_round(
     let source = host.source(&view.link, kept.take()).await?;
     let mut topics = catalog::list_source_topics(&source, &view.link).await?;
     let upcoming = catalog::upcoming_topics(&host.main, &host.node, &view.link, &topics).await;
-    if upcoming.is_subset(&link_task.upcoming.borrow()) {
-        link_task.upcoming.replace(upcoming);
-    } else {
+    if !upcoming.is_subset(&link_task.upcoming.borrow()) {
         let _turn = link_task.access_turn.reserve(1).await;
         let protecting =
             catalog::protect_upcoming(&host.main, &host.node, &source, &view.link, upcoming.clone());
         topics.obstacle = Box::pin(protecting).await.err();
-        if topics.obstacle.is_none() {
-            link_task.upcoming.replace(upcoming);
-        }
+    }
+    if topics.obstacle.is_none() {
+        link_task.upcoming.replace(upcoming);
     }
     let syncing = catalog::sync_topics(
         &host.main, &host.node, &source, &view.link, &topics, configs, backoff,
