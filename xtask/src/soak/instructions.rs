@@ -9,14 +9,15 @@ use crate::shell::{self, Done};
 
 struct Load {
     topic: &'static str,
-    /// Arguments of `ringlog bench`. With one request in flight, the count does not depend on timing.
+    /// Arguments of `ringlog bench`. With one request in flight, the count does not depend on timing. Batches between 32 and 512 KiB are
+    /// the exception: they go through the journal during a checkpoint, which costs a copy and a checksum.
     arguments: &'static str,
     records: u64,
 }
 
 /// The loads of one shard, with their budgets for each record: about a tenth above the count on x86-64. A commit that raises one says what
 /// users get for that.
-const LOADS: [(Load, u64); 3] = [
+const LOADS: [(Load, u64); 4] = [
     (
         Load {
             topic: "single",
@@ -27,11 +28,19 @@ const LOADS: [(Load, u64); 3] = [
     ),
     (
         Load {
-            topic: "batches",
-            arguments: "produce --in-flight 1 --batch-records 63 --partitions 6",
+            topic: "journaled",
+            arguments: "produce --in-flight 1 --batch-records 15 --partitions 6",
             records: 20_000,
         },
-        2_700,
+        4_750,
+    ),
+    (
+        Load {
+            topic: "direct",
+            arguments: "produce --in-flight 1 --batch-records 512 --partitions 6",
+            records: 20_000,
+        },
+        1_950,
     ),
     (
         Load {
