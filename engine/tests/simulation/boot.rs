@@ -2,9 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
-use std::future::poll_fn;
 use std::path::Path;
-use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -390,23 +388,16 @@ pub async fn live(world: Rc<World>, plan: BootPlan) {
     }
 }
 
-/// Runs a checkpoint in which syncs fail during at most one step. At a steady rate, the next error would hide an ignored one: it takes
+/// Runs a checkpoint in which at most one sync fails. At a steady rate, the next error would hide an ignored one: it takes
 /// the log offline while the journal still has the records.
 async fn fail_checkpoint(world: &World, journal: &Journal) {
     let faults = Faults {
         sync_error_ppm: 300_000,
+        is_sync_error_single: true,
         ..world.faults.get()
     };
     set_faults(world, faults);
-    let errors = world.disk.counts().sync_errors;
-    let mut checkpoint = pin!(journal.checkpoint());
-    poll_fn(|context| {
-        if world.disk.counts().sync_errors > errors {
-            world.disk.set_faults(Faults::default());
-        }
-        checkpoint.as_mut().poll(context)
-    })
-    .await;
+    journal.checkpoint().await;
     world.disk.set_faults(Faults::default());
 }
 

@@ -62,6 +62,7 @@ impl Mix {
             read_error_ppm: rate(self.read_errors, 20_000),
             write_error_ppm: rate(self.write_errors, 20_000),
             sync_error_ppm: rate(self.sync_errors, 40_000),
+            is_sync_error_single: false,
             directory_error_ppm: rate(self.directory_errors, 20_000),
             lost_pages_stay: true,
         }

@@ -9,6 +9,8 @@ pub struct Faults {
     pub write_error_ppm: u32,
     /// Syncs of files, directories and file systems that end in EIO, and synced direct writes.
     pub sync_error_ppm: u32,
+    /// Whether syncs succeed again after the first one that fails.
+    pub is_sync_error_single: bool,
     /// Creations, renames and removals that end in EIO.
     pub directory_error_ppm: u32,
     /// Data that a failed sync lost may stay readable after a restart of the process, as on a machine with free memory.

@@ -363,6 +363,9 @@ impl Machine {
         };
         if self.chance.happens(ppm) {
             *count += 1;
+            if faults.is_sync_error_single && matches!(kind, Fallible::Sync) {
+                self.faults.sync_error_ppm = 0;
+            }
             return Err(bad_disk());
         }
         Ok(())
