@@ -119,6 +119,17 @@ def follows_a_write_with_a_later_epoch(difference):
     return any(earlier.api == "WriteShareGroupState" and epoch(earlier) > epoch(difference.request) for earlier in difference.request.earlier)
 
 
+def has_colliding_names(difference):
+    names = {topic["name"] for topic in difference.request.fields["topics"]}
+    return len({name.replace(".", "_") for name in names}) < len(names)
+
+
+def commits_an_aborted_epoch(difference):
+    fields = difference.request.fields
+    abort = fields | {"committed": False}
+    return fields["committed"] and any(earlier.api == "EndTxn" and earlier.fields == abort for earlier in difference.request.earlier)
+
+
 def row(name, *entries):
     return [Accepted(name, *entry) for entry in entries]
 
@@ -202,6 +213,10 @@ ENTRIES = [
     *row("AlterClientQuotas names an entity, or a type within one, twice",
          ("AlterClientQuotas", r"entries(\.error_code)?", ANYTHING, ANYTHING,
           lambda difference: twice("entries")(difference) or sent(r"({'entity_type': [^}]*}), \1")(difference), DIVERGES)),
+    *row("one CreateTopics request names both `a.b` and `a_b`",
+         ("CreateTopics", CODE, "NONE", "INVALID_TOPIC_EXCEPTION", has_colliding_names)),
+    *row("EndTxn 5 commits a transaction that was aborted",
+         ("EndTxn", CODE, "INVALID_TXN_STATE", "PRODUCER_FENCED", commits_an_aborted_epoch)),
     *row("a denied topic in DescribeTopicPartitions",
          ("DescribeTopicPartitions", "topics.order|topics|next_cursor.*", ANYTHING, ANYTHING,
           lambda difference: "TOPIC_AUTHORIZATION_FAILED" in str(difference.within[-1]))),
