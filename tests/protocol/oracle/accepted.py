@@ -127,7 +127,8 @@ def has_colliding_names(difference):
 def commits_an_aborted_epoch(difference):
     fields = difference.request.fields
     abort = fields | {"committed": False}
-    return fields["committed"] and any(earlier.api == "EndTxn" and earlier.fields == abort for earlier in difference.request.earlier)
+    is_aborted = any(earlier.api == "EndTxn" and earlier.fields == abort for earlier in difference.request.earlier)
+    return difference.request.version == 5 and fields["committed"] and is_aborted
 
 
 def row(name, *entries):
