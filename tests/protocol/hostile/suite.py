@@ -540,6 +540,10 @@ def slowness(h):
             twice = (flexible(2, b"\2g\2" + partitions(count) + b"\0") + b"\0\0" for count in [1, 2, 4])
             two, four, eight = (len(connection.call(9, 8, body)) for body in twice)
             assert two < four == eight, ("OffsetFetch of a partition in two repetitions of its group", two, four, eight)
+            named, listing = b"\2g\2" + partitions(4) + b"\0", b"\2g\0\0"
+            for groups in [named + 3 * listing, 3 * listing + named]:
+                answers = connection.call(9, 8, b"\0\5" + groups + b"\0\0").count(int32(0) + wire.int64(1))
+                assert answers == 4, ("OffsetFetch of a partition by its name, and in listings of its group", answers)
 
     with h.case("thousands of requests without reading an answer"):
         sent, connection = 0, h.connect(timeout=3, receive_buffer=4096)

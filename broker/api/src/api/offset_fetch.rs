@@ -10,6 +10,7 @@ use net::messages::{
 use shard::coordinators::groups;
 use shard::{Shard, TimeSlice};
 use types::{AclOperation, ErrorCode, ResourceType};
+use uuid::Uuid;
 
 use super::Api;
 use crate::handling::repeats::Repeats;
@@ -36,12 +37,31 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         if !repeats.admit(&group.group_id) {
             continue;
         }
+        // The metadata of a commit is a thousand times as long as the number of its partition.
+        let mut admit =
+            |group: &str, topic: &str, topic_id: Uuid, index: i32| match call.version() < TOPIC_ID_SINCE {
+                true => repeats.admit((group, topic, index)),
+                false => repeats.admit((group, topic_id, index)),
+            };
         for topic in group.topics.iter_mut().flatten() {
-            // The metadata of a commit is a thousand times as long as the number of its partition.
-            let name = (&group.group_id, &topic.name, topic.topic_id);
-            repeats.bound_partitions(name, &mut topic.partition_indexes);
+            let indexes = &mut topic.partition_indexes;
+            indexes.retain(|index| admit(&group.group_id, &topic.name, topic.topic_id, *index));
         }
-        groups.push(fetch(&shard, &call, group, request.require_stable).await);
+        let is_listing = group.topics.is_none();
+        let mut response = fetch(&shard, &call, group, request.require_stable).await;
+        // Only the response shows which partitions a listing answers.
+        for topic in response.topics.iter_mut().filter(|_| is_listing) {
+            let partitions = &mut topic.partitions;
+            partitions.retain(|one| {
+                admit(
+                    &response.group_id,
+                    &topic.name,
+                    topic.topic_id,
+                    one.partition_index,
+                )
+            });
+        }
+        groups.push(response);
     }
     call.reply(&OffsetFetchResponse {
         throttle_time_ms: 0,
