@@ -166,6 +166,10 @@ impl Directories {
         for (index, directory) in self.online() {
             let directory = directory.files();
             for topic in image.topics() {
+                // Spares the start a walk through all partitions of the cluster for each directory.
+                if !directory.has_checkpoints_of(&topic.name, topic.id) {
+                    continue;
+                }
                 let found = found.get(&*topic.name);
                 let is_in_bucket = is_in_bucket(topic);
                 for (id, partition) in &topic.partitions {
