@@ -98,7 +98,8 @@ def joining_together(broker, group, count):
     protocols = wire.string("consumer") + wire.int32(1) + wire.string("range") + wire.int32(len(subscription)) + subscription
     with wire.Wire(broker.address) as connection:
         def join():
-            connection.call(wire.FIND_COORDINATOR, 0, name)  # creates the topic of the offsets
+            if not connection.has_coordinator(group):
+                return False
             answer = Fields(connection.call(JOIN_GROUP, 1, name + 2 * wire.int32(SILENT_MS) + wire.string("") + protocols))
             error, _generation, _protocol, _leader, member = answer.number(2), answer.number(4), answer.text(), answer.text(), answer.text()
             return not error and member
