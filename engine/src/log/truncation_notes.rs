@@ -1,4 +1,4 @@
-//! Empty files that name the offsets which a truncation removes.
+//! Truncation notes: empty files that name the offsets which a truncation removes.
 //!
 //! The checkpoints and the journal say that these records are durable until the truncation is complete. Without a note, a start after a
 //! crash would report them as lost, and an operator would replace a sound disk.
@@ -60,8 +60,8 @@ pub(super) fn store(dir: &Path, offsets: Range<Offset>) -> io::Result<()> {
 }
 
 impl Log {
-    /// Removes the marker files that name the truncated offsets. Call it after the checkpoint is written, and before the next append:
-    /// a marker file would hide the loss of new records at these offsets.
+    /// Removes the notes, the files that name the truncated offsets. Call it after the checkpoint is written, and before the next append:
+    /// a note would hide the loss of new records at these offsets.
     #[reactor::boxed(?Send)]
     pub async fn finish_truncations(&self) {
         let notes = std::mem::take(&mut self.inner.state.borrow_mut().integrity.notes.truncations);
