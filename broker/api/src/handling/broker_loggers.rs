@@ -168,6 +168,7 @@ fn level_named(name: &str) -> Result<LevelFilter, ApiError> {
 
 #[cfg(test)]
 mod tests {
+    use node::logging::fixtures::with_subscriber;
     use tracing_subscriber::EnvFilter;
 
     use super::*;
@@ -179,7 +180,7 @@ mod tests {
             let subscriber = tracing_subscriber::fmt()
                 .with_env_filter(EnvFilter::new(filter))
                 .finish();
-            tracing::subscriber::with_default(subscriber, || levels().map(|(_, level)| level))
+            with_subscriber(subscriber, || levels().map(|(_, level)| level))
         };
         assert_eq!(shown("info"), ["INFO"; 7]);
         assert_eq!(

@@ -95,13 +95,14 @@ mod tests {
     use tracing::Level;
 
     use super::*;
+    use crate::logging::fixtures::with_subscriber;
 
     /// Breaks in production: an operator raises a level to find a fault, and gets no lines, or cannot end them.
     #[test]
     fn a_logger_has_its_own_level_or_that_of_root() {
         let has_debug = |levels: &Levels| {
             let subscriber = tracing_subscriber::fmt().with_env_filter(levels.filter());
-            tracing::subscriber::with_default(subscriber.finish(), || {
+            with_subscriber(subscriber.finish(), || {
                 [
                     tracing::enabled!(target: "coordinator::group", Level::DEBUG),
                     tracing::enabled!(target: "engine", Level::DEBUG),
@@ -128,7 +129,7 @@ mod tests {
     fn the_logger_ringlog_covers_all_crates_of_the_broker() {
         let has_debug = |chosen| {
             let subscriber = tracing_subscriber::fmt().with_env_filter(Levels::new(Some(chosen)).filter());
-            tracing::subscriber::with_default(subscriber.finish(), || {
+            with_subscriber(subscriber.finish(), || {
                 [
                     tracing::enabled!(Level::DEBUG),
                     tracing::enabled!(target: "ringlog_shard::replication::fetcher", Level::DEBUG),

@@ -5,6 +5,8 @@
 
 mod console;
 mod escaping;
+#[cfg(any(test, feature = "fixtures"))]
+pub mod fixtures;
 mod levels;
 mod limited;
 
@@ -104,6 +106,7 @@ fn log_panic(panic: &PanicHookInfo<'_>) {
 mod tests {
     use std::sync::{Arc, Mutex};
 
+    use super::fixtures::with_subscriber;
     use super::*;
 
     #[derive(Clone, Default)]
@@ -128,7 +131,7 @@ mod tests {
     fn control_is_one_logger() {
         let has_debug = |chosen: &str| {
             let subscriber = tracing_subscriber::fmt().with_env_filter(Levels::new(Some(chosen)).filter());
-            tracing::subscriber::with_default(subscriber.finish(), || {
+            with_subscriber(subscriber.finish(), || {
                 [
                     tracing::enabled!(target: "metadata::service", tracing::Level::DEBUG),
                     tracing::enabled!(target: "coordinator::group", tracing::Level::DEBUG),
@@ -164,7 +167,7 @@ mod tests {
                 .with_target(false)
                 .with_ansi(false)
                 .finish();
-            tracing::subscriber::with_default(subscriber, || {
+            with_subscriber(subscriber, || {
                 tracing::info!(target: "ringlog", "info");
                 tracing::error!(target: "ringlog", "error");
                 tracing::error!(target: END, "end");
@@ -194,8 +197,8 @@ mod tests {
                 .with_ansi(false);
             let log = || tracing::info!(group = %name, "one\ntwo");
             match is_json {
-                true => tracing::subscriber::with_default(builder.json().finish(), log),
-                false => tracing::subscriber::with_default(builder.finish(), log),
+                true => with_subscriber(builder.json().finish(), log),
+                false => with_subscriber(builder.finish(), log),
             }
             let written = written.0.lock().expect("no other test has it").clone();
             String::from_utf8(written).expect("text")
