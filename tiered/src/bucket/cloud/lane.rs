@@ -72,6 +72,14 @@ impl Lane {
     }
 }
 
+/// The libraries log each retry, and at their lower levels the URLs and headers of requests.
+///
+/// tracing does not count `Dispatch::none` as a subscriber. With that, a callsite that this thread reaches first would stay disabled in all
+/// threads, also the one that logs panics.
+fn silence_this_thread() -> tracing::subscriber::DefaultGuard {
+    tracing::subscriber::set_default(tracing::subscriber::NoSubscriber::new())
+}
+
 impl Worker {
     fn start(name: &str, client: Client, turns: Arc<Semaphore>) -> Result<Arc<Worker>, OpenError> {
         let runtime = tokio::runtime::Builder::new_current_thread()
@@ -84,8 +92,7 @@ impl Worker {
         std::thread::Builder::new().name(name.to_owned()).spawn(move || {
             // Signatures, TLS and copies must not delay a shard on the same core.
             reactor::lower_priority();
-            // The libraries log each retry, and at their lower levels the URLs and headers of requests.
-            let _silence = tracing::dispatcher::set_default(&tracing::Dispatch::none());
+            let _silence = silence_this_thread();
             let _ = runtime.block_on(dropped);
         })?;
         Ok(Arc::new(Worker {
