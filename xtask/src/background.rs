@@ -36,9 +36,9 @@ impl Background {
     }
 }
 
-/// A copy of `command` that runs with the lowest priority.
+/// A copy of `command` that runs with the lowest priority. The step is relative, and reaches 19 from every nice value.
 fn yielding(command: &Command) -> Command {
-    shell::wrapped(&["nice", "-n", "19"], command)
+    shell::wrapped(&["nice", "-n", "39"], command)
 }
 
 #[cfg(test)]
