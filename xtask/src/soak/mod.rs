@@ -21,6 +21,7 @@ The minutes are those of the last three parts. The builds and the other parts co
   --only PART   run only this part, and give it all the time; may be repeated
                   seeds        all fixed seeds of the simulations, which must reach every case
                   hunts        the simulations must find each planted bug
+                  threads      the unit tests, 20 times with 16 threads
                   instructions a record must stay within its budget of instructions
                   upgrade      rolling upgrades from the last four releases, and back; the first run builds them
                   drills       every fault of three real brokers, on each metadata store
@@ -45,6 +46,7 @@ The minutes are those of the last three parts. The builds and the other parts co
 enum Part {
     Seeds,
     Hunts,
+    Threads,
     Instructions,
     /// One suite with all its cases.
     Whole(&'static str, Pace),
@@ -56,9 +58,10 @@ enum Part {
 
 /// The parts in their order, with names and shares of the time. Those without a share run once. The suites cannot stop in the middle, so
 /// they come before the parts that can make up for them.
-const PARTS: [(Part, &str, u32); 20] = [
+const PARTS: [(Part, &str, u32); 21] = [
     (Part::Seeds, "seeds", 0),
     (Part::Hunts, "hunts", 0),
+    (Part::Threads, "threads", 0),
     (Part::Instructions, "instructions", 0),
     (Part::Whole("released", Pace::Thorough), "upgrade", 0),
     (Part::Whole("cluster", Pace::Thorough), "drills", 0),
@@ -86,6 +89,10 @@ const SEED_MAX: u64 = 1 << 48;
 /// Cases of each property test, instead of the gate's few.
 const PROPERTY_CASES: &str = "2000";
 
+/// Users have more cores than the gate's machine, so other tests run side by side there. `USAGE` names both numbers.
+const TEST_THREADS: &str = "--test-threads=16";
+const THREAD_ROUNDS: u32 = 20;
+
 #[derive(Debug, PartialEq)]
 struct Options {
     time: Duration,
@@ -107,6 +114,7 @@ pub fn run(arguments: &[String]) -> Done {
             stages.run(name, || match part {
                 Part::Seeds => simulations::fixed_seeds(),
                 Part::Hunts => simulations::hunt(),
+                Part::Threads => many_threads(),
                 Part::Instructions => instructions::count(&build::tested_broker(build::release_broker)?),
                 Part::Whole(suite, pace) => whole_suite(suite, pace, *seed),
                 Part::Arm64 => arm64::test(),
@@ -165,6 +173,7 @@ impl Options {
         for (part, ..) in &self.parts {
             match part {
                 Part::Seeds | Part::Hunts | Part::Simulations => simulations::build()?,
+                Part::Threads => shell::run(unit_tests().arg("--no-run"))?,
                 Part::Fuzz => fuzz::prepare().and_then(|()| shell::run(property_tests().arg("--no-run")))?,
                 Part::Instructions => {
                     install::require(&["valgrind"])?;
@@ -213,6 +222,24 @@ fn run_suites(time: Duration, seed: u64) -> Done {
     }))
 }
 
+/// The tests beside the code. Those of a crate share one process.
+fn unit_tests() -> Command {
+    let mut tests = build::tests();
+    tests.args(["--lib", "--bins"]);
+    tests
+}
+
+fn many_threads() -> Done {
+    (1..=THREAD_ROUNDS).try_for_each(|round| {
+        shell::step(&format!(
+            "the unit tests with {TEST_THREADS}, round {round} of {THREAD_ROUNDS}"
+        ));
+        let mut tests = unit_tests();
+        tests.args(["--no-fail-fast", "--", TEST_THREADS]);
+        shell::run(&mut suites::watched("threads", &tests))
+    })
+}
+
 fn property_tests() -> Command {
     let mut tests = build::tests();
     tests.args(["--lib", "--test", "batch"]);
@@ -242,7 +269,7 @@ mod tests {
     fn options_select_parts_or_are_refused() {
         let options = parse("30 --only simulations --seed 7 --only fuzz").expect("valid");
         assert_eq!((options.time.as_secs(), options.seed), (1800, 7));
-        assert_eq!(options.parts, PARTS[18..]);
+        assert_eq!(options.parts, PARTS[19..]);
         assert_eq!(parse("1").expect("valid").parts, PARTS);
         for wrong in [
             "",
