@@ -37,6 +37,16 @@ def waits(broker, reasons):
     assert code == 0, f"exit code {code}:\n{broker.tail()}"
 
 
+def names_its_wait(broker, *parts):
+    """Waits for two lines about the same wait."""
+    def lines():
+        said = re.findall("the start is waiting for .*", broker.output())
+        return [line for line in said if all(part in line for part in parts)]
+
+    wait_until(lambda: len(lines()) >= 2, f"two lines with {parts}")
+    assert broker.stop() == 0, broker.tail()
+
+
 def run(t):
     own, two, three = free_port(), free_port(), free_port()
     stores = {
@@ -48,3 +58,11 @@ def run(t):
     for name, (url, reasons) in stores.items():
         with t.case(f"a broker that waits for {name} is alive but not ready, and reports what it waits for"):
             waits(t.broker({"ringlog.store": url}, start=False), reasons)
+    with t.case("a start that waits logs for what, again and again"):
+        of_store = t.broker({"ringlog.store": f"zookeeper://127.0.0.1:{two}"}, start=False)
+        servers = {"process.roles": "broker", "controller.quorum.bootstrap.servers": f"127.0.0.1:{two},127.0.0.1:{three}"}
+        of_servers = t.broker(servers, start=False)
+        of_store.spawn()
+        of_servers.spawn()
+        names_its_wait(of_store, "the metadata store", f"127.0.0.1:{two} refuses")
+        names_its_wait(of_servers, "controller.quorum.bootstrap.servers", f"127.0.0.1:{three}")

@@ -78,6 +78,11 @@ impl Life {
         }
     }
 
+    /// See [`ControlMetrics::start_waits_for`].
+    pub fn waits_for(&self, what: &str) {
+        self.control.start_waits_for(what);
+    }
+
     pub fn stage(&self) -> Stage {
         self.stage.borrow().clone()
     }

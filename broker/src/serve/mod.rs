@@ -10,6 +10,7 @@ mod registration;
 mod serve;
 mod service_manager;
 mod shards;
+mod start_log;
 mod superseded;
 
 pub use serve::{ServeError, Serving, run, serve};

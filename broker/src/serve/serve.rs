@@ -61,7 +61,7 @@ use super::listeners::OpenListeners;
 use super::publish::ShardPublisher;
 use super::service_manager::ServiceManager;
 use super::shards::Shards;
-use super::{disk_health, offline_directories, registration, superseded};
+use super::{disk_health, offline_directories, registration, start_log, superseded};
 use crate::admin::{self, Life, Running, Stage};
 use crate::watchdog::Guard;
 
@@ -205,12 +205,14 @@ async fn run_under<G>(
     if let Some(manager) = manager {
         manager.follow(life.clone());
     }
+    reactor::spawn(start_log::report_waits(life.clone())).detach();
 
     // Lock directories and ports, or fail.
     let certificates = Arc::new(Certificates::default());
     let admin_port = open_admin_port(&config, backend, &life, &certificates);
     let probe = reactor::probe(backend).map_err(ServeError::Backend)?;
     let mut config = log_dirs::adopt_node_id(config)?;
+    life.waits_for("the name of this machine");
     config.listeners = address::name_this_machine(config.listeners).await;
     if config.is_dedicated_controller() && config.controller_host.is_none() {
         config.controller_host = Some(address::machine_name().await);
@@ -218,6 +220,7 @@ async fn run_under<G>(
     let bucket = open_bucket(&config, bucket)?;
     store::check_planned_move(&config)?;
     let kind = store::in_use(&config).scheme();
+    life.waits_for("another process to unlock the log directories");
     let locked = Locked::open_after_predecessor(&config, kind, PREDECESSOR_TIMEOUT).await?;
     let first_dir = locked.first().to_owned();
     superseded::check(&first_dir)?;
@@ -229,7 +232,7 @@ async fn run_under<G>(
         Connector::to_control_threads(&config, secret.clone())?.sharing(&transition, &reachability);
     if !config.quorum_bootstrap.is_empty() {
         life.enter(Stage::Metadata);
-        let finding = Box::pin(find_voters(&config, &locked, &control_connector));
+        let finding = Box::pin(find_voters(&config, &locked, &control_connector, &metrics));
         let voters = match select(&mut signal, finding).await {
             Either::Left(_) => None,
             Either::Right((voters, _)) => Some(voters?),
@@ -259,6 +262,7 @@ async fn run_under<G>(
     let next_store =
         planned.map(|planned| store_at(&planned.to).map(|store| NextStore::new(&planned.address, store)));
     let (store, next_store) = (store_at(store::in_use(&config))?, next_store.transpose()?);
+    life.waits_for("the addresses of the listeners");
     let mut listeners = OpenListeners::open(&config, &certificates, connector.tls()).await?;
     let admin_address = admin_port.await.map_err(|_| ServeError::AdminPort)??;
     let Cores {
@@ -274,6 +278,7 @@ async fn run_under<G>(
 
     // Read the cluster's metadata.
     life.enter(Stage::Metadata);
+    life.waits_for("the control listener and the files of the metadata");
     let protection = Protection {
         connector: control_connector.clone(),
         tls: config.control_tls.clone(),
@@ -311,6 +316,7 @@ async fn run_under<G>(
         }
         Either::Right((started, _)) => started?,
     };
+    life.waits_for("the log directories");
     let directories = locked.complete(&started.image)?;
     let own = BrokerId(config.node_id);
     let registered = started.image.node(own).map(AsRef::as_ref);
@@ -322,6 +328,7 @@ async fn run_under<G>(
 
     // Start the shards.
     life.enter(Stage::Opening);
+    life.waits_for("the shards");
     let memory = plan_memory(&config, cores.len(), directories.set().count());
     let remote = bucket.zip(config.remote.clone());
     let remote = remote.map(|(bucket, config)| RemoteStorage::new(bucket, config, directories.cluster_id()));
@@ -399,6 +406,7 @@ async fn run_under<G>(
         services: services.clone(),
     };
     life.enter(Stage::Joining(running.clone()));
+    life.waits_for("the log directories to record this process");
     let (registered, is_registered) = reactor::oneshot();
     let registration = registration::of(
         &node,
@@ -406,6 +414,7 @@ async fn run_under<G>(
         &directories,
         OptionFuture::from(recording).await,
     );
+    life.waits_for("the controller to create the first user");
     let creating =
         first_user::create_in_existing_cluster(&config, &registration.endpoints, &started.image, &own_port);
     if matches!(select(Box::pin(creating), &mut signal).await, Either::Right(_)) {
@@ -488,6 +497,7 @@ async fn find_voters(
     config: &BrokerConfig,
     locked: &Locked,
     connector: &Connector,
+    metrics: &ControlMetrics,
 ) -> Result<Vec<(i32, Endpoint)>, service::StartError> {
     let protection = Protection {
         connector: connector.clone(),
@@ -496,7 +506,7 @@ async fn find_voters(
         certificates: Arc::default(),
     };
     let cluster_id = locked.cluster_id().or(config.first_cluster_id.as_deref());
-    let found = quorum_wire::find_voters(config, locked.first(), cluster_id, protection).await;
+    let found = quorum_wire::find_voters(config, locked.first(), cluster_id, protection, metrics).await;
     found.map_err(service::StartError::Network)
 }
 

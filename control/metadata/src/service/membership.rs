@@ -116,6 +116,9 @@ impl Membership {
 
     /// Registers the only broker of a cluster, and unfences it.
     pub(super) async fn join_alone(&self, registration: Registration) -> Result<BrokerEpoch, CallError> {
+        self.state
+            .metrics()
+            .start_waits_for("the metadata log to take the registration");
         let epoch = self.register(&registration).await?;
         self.registration.replace(Some(registration));
         let unfence = UnfenceBroker {
@@ -134,9 +137,15 @@ impl Membership {
         registration: Registration,
         registered: oneshot::Sender<()>,
     ) -> Result<BrokerEpoch, CallError> {
+        self.state
+            .metrics()
+            .start_waits_for("the controller to register this broker");
         let epoch = self.register_with_retries(&registration).await?;
         self.registration.replace(Some(registration));
         self.session.registered(epoch);
+        self.state
+            .metrics()
+            .start_waits_for("the controller to unfence this broker");
         let _nobody_may_wait = registered.send(());
         reactor::spawn(self.clone().send_heartbeats()).detach();
         reactor::spawn(self.clone().extend_without_controller()).detach();
@@ -282,6 +291,8 @@ impl Membership {
                 Err(error) if !self.state.is_stopping() => error,
                 other => return other,
             };
+            let wait = format!("the controller to register this broker ({error})");
+            self.state.metrics().start_waits_for(&wait);
             if is_taken(&error) {
                 // Each new controller begins the sessions anew.
                 let controller = self.state.last_controller().map(|last| last.epoch);

@@ -30,6 +30,7 @@ pub struct ControlMetrics {
     voters: AtomicI64,
     voter_ids: Mutex<Vec<BrokerId>>,
     store: Mutex<&'static str>,
+    start_wait: Mutex<Option<String>>,
     wrong_address: Mutex<Option<Endpoint>>,
     /// The dedicated controllers, and the broker that stands in for them.
     dedicated: Mutex<(Vec<BrokerId>, Option<BrokerId>)>,
@@ -49,6 +50,7 @@ impl Default for ControlMetrics {
             voters: AtomicI64::new(-1),
             voter_ids: Mutex::default(),
             store: Mutex::default(),
+            start_wait: Mutex::default(),
             wrong_address: Mutex::default(),
             dedicated: Mutex::default(),
         }
@@ -83,6 +85,16 @@ impl ControlMetrics {
     /// only on the controller.
     pub fn log_writes(&self) -> &LogWrites {
         &self.log_writes
+    }
+
+    /// Names what the start waits for from now on, as the object of "waiting for". The main thread logs it at intervals.
+    pub fn start_waits_for(&self, what: &str) {
+        *lock(&self.start_wait) = Some(what.to_owned());
+    }
+
+    /// The last argument of [`ControlMetrics::start_waits_for`].
+    pub fn start_wait(&self) -> Option<String> {
+        lock(&self.start_wait).clone()
     }
 
     /// Leader and ISR changes that this broker made as the controller.

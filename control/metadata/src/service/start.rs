@@ -246,6 +246,7 @@ pub(super) async fn prepare(
     if !is_alone {
         reactor::spawn(store_watch.run(state.clone(), membership.clone())).detach();
     }
+    state.metrics().start_waits_for("the records of the metadata log");
     let seen = read_log(&state, cluster_id).await?;
     if matches!(state.log(), MetaLog::Embedded(_)) {
         admission::check(state.me.id, &state.log().voters(), &seen.image)?;
@@ -256,6 +257,7 @@ pub(super) async fn prepare(
     admission::check_bucket(&seen.image, config.broker.remote.is_some())?;
     if let Some(peers) = peers.as_deref().filter(|_| !state.log().is_local()) {
         let timeout = session_timeout * PREDECESSOR_SESSIONS;
+        state.metrics().start_waits_for("this node's last process to end");
         predecessor::await_end(peers, &state.me, &seen.image, timeout).await?;
     }
     state.set_image(Arc::new(seen.image.clone()));

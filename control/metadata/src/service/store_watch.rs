@@ -54,6 +54,8 @@ impl StoreWatch {
 
     /// Reports outage while a store opens, which waits for an answer as long as it takes.
     pub(super) async fn while_opening<T>(&mut self, opening: impl Future<Output = T>) -> T {
+        self.metrics
+            .start_waits_for("the metadata store to open and to accept this broker");
         let waiting = async {
             loop {
                 self.update(Some("the store has not accepted this broker yet"))

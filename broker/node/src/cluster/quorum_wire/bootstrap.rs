@@ -23,7 +23,7 @@ use config::{BrokerConfig, Endpoint, Roles};
 use futures_util::future::{Either, LocalBoxFuture, select};
 use kafka_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse};
 use kafka_protocol::protocol::Request;
-use metadata::service::RemoteCalls;
+use metadata::service::{ControlMetrics, RemoteCalls};
 use metadata::store::kraft::{Offer, stored_voters};
 use types::ErrorCode;
 
@@ -33,10 +33,8 @@ use crate::cluster::connection_pool::{QUORUM_TIMEOUT, ask_voter};
 use crate::cluster::connector::Connector;
 use crate::cluster::control_channel::{self, ControllerApis, Protection};
 
+const WAIT: &str = "controller.quorum.bootstrap.servers";
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
-/// The nodes of a new cluster usually start within this time, so the log is quiet until then.
-const QUIET: Duration = Duration::from_secs(3);
-const REMINDER: Duration = Duration::from_secs(60);
 
 type Voters = Vec<(i32, Endpoint)>;
 
@@ -56,13 +54,14 @@ pub async fn find_voters(
     dir: &Path,
     cluster_id: Option<&str>,
     protection: Protection,
+    metrics: &ControlMetrics,
 ) -> io::Result<Voters> {
     let stored = stored_voters(dir).filter(|voters| !voters.is_empty());
     let stored =
         stored.map(|voters| Vec::from_iter(voters.iter().map(|one| (one.key.id.0, one.endpoint.clone()))));
     let may_found = stored.is_none() && config.roles != Roles::Broker;
     let connector = protection.connector.clone();
-    let searching = pin!(search(config, stored, cluster_id, &connector));
+    let searching = pin!(search(config, stored, cluster_id, &connector, metrics));
     if !may_found {
         return Ok(searching.await);
     }
@@ -82,9 +81,10 @@ async fn search(
     stored: Option<Voters>,
     cluster_id: Option<&str>,
     connector: &Connector,
+    metrics: &ControlMetrics,
 ) -> Voters {
     let servers = &config.quorum_bootstrap;
-    let mut reminder = reactor::now() + QUIET;
+    metrics.start_waits_for(WAIT);
     loop {
         let answers =
             reactor::join_all(servers.iter().map(|server| ask(server, cluster_id, connector))).await;
@@ -92,18 +92,15 @@ async fn search(
         if let Some(voters) = choose(config.node_id, stored.as_ref(), &answers) {
             return voters;
         }
-        if reactor::now() >= reminder {
-            reminder = reactor::now() + REMINDER;
-            let told = answers.iter().map(|(server, answer)| match answer {
-                Answer::None(why) => format!("{server}: {why}"),
-                Answer::Searches(id) => format!("{server}: node {id} knows no voters"),
-                Answer::Knows(_) => format!("{server}: knows voters"),
-            });
-            tracing::warn!(
-                servers = Vec::from_iter(told).join("; "),
-                "waiting for controller.quorum.bootstrap.servers: a new cluster needs a different controller at each address"
-            );
-        }
+        let told = answers.iter().map(|(server, answer)| match answer {
+            Answer::None(why) => format!("{server}: {why}"),
+            Answer::Searches(id) => format!("{server}: node {id} knows no voters"),
+            Answer::Knows(_) => format!("{server}: knows voters"),
+        });
+        metrics.start_waits_for(&format!(
+            "{WAIT}: a new cluster needs a different controller at each address ({})",
+            Vec::from_iter(told).join("; ")
+        ));
         reactor::sleep(RETRY_PAUSE).await;
     }
 }
