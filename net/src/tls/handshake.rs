@@ -114,7 +114,10 @@ pub(super) async fn shake_hands(stream: &TlsStream) -> Result<(), HandshakeError
             return Err(HandshakeError::NotTls);
         }
         if let Err(error) = compute(|| stream.handshake_step()).await {
-            let _the_reason_counts = timeout(LAST_WORDS, explain(stream)).await;
+            // A peer that has sent an alert waits for this side to close.
+            if !matches!(error, rustls::Error::AlertReceived(_)) {
+                let _the_reason_counts = timeout(LAST_WORDS, explain(stream)).await;
+            }
             return Err(error.into());
         }
     }
