@@ -204,7 +204,7 @@ impl RebuildQuorum {
         }
         settings.resolve(&config::Environment::of_process(reactor::disk::read))?;
         log_dirs::excuse_earlier_release(&mut settings);
-        Ok(BrokerConfig::for_directory(settings, &log_dirs::directory_use)?.0)
+        Ok(BrokerConfig::for_directory(settings, &log_dirs::use_before_move)?.0)
     }
 }
 

@@ -141,7 +141,7 @@ impl Serve {
             }
         }
         node::log_dirs::excuse_earlier_release(&mut settings);
-        let (config, warnings) = BrokerConfig::for_directory(settings, &node::log_dirs::directory_use)?;
+        let (config, warnings) = BrokerConfig::for_directory(settings, &node::log_dirs::use_before_move)?;
         for warning in warnings {
             match warning.is_error() {
                 true => tracing::error!("{warning}"),

@@ -51,8 +51,9 @@ class Node(Broker):
     def ringlog_command(self, data_dir=None, port=None, admin_port=None, node_id=None, store=None, more=()):
         listen = self.settings.get("listeners", f"{self.host}:{port or self.port}")
         command = [*self.inside, str(RINGLOG), "serve", "--node-id", str(node_id or self.id), "--data-dir", str(data_dir or self.data_dir),
-                   "--listen", listen, "--admin", f"{self.host}:{admin_port or self.admin_port}",
-                   "--store", store or self.cluster.store_url]
+                   "--listen", listen, "--admin", f"{self.host}:{admin_port or self.admin_port}"]
+        if url := store or self.cluster.store_url:
+            command += ["--store", url]
         for key, value in self.settings.items():
             if key != "listeners":
                 command += ["--set", f"{key}={value}"]

@@ -1,6 +1,6 @@
 """Follows docs/operate/move-the-store.md: a cluster moves between real stores under transactional load, and a single broker grows.
 
-RINGLOG_TEST_PART=cluster,single selects parts.
+RINGLOG_TEST_PART=cluster,single,forms selects parts.
 """
 
 import json
@@ -19,7 +19,8 @@ import history
 import store as stores
 from application import Application
 from broker import RINGLOG
-from cluster import Cluster
+from certificates import Certificates
+from cluster import STEADY, Cluster
 from manual import Reader, marked_blocks
 from suite import command, wait_until
 
@@ -32,7 +33,7 @@ TRANSACTIONS = 5
 
 
 class Moving(Cluster):
-    """Its brokers get the address in `url`, whichever stores run."""
+    """Its brokers get the address in `url`, whichever stores run. Without one, Kafka's properties name the store."""
 
     url = None
 
@@ -190,8 +191,61 @@ def of_single_broker(t, cleanup):
         reader.assert_all_pasted()
 
 
+def take_kafkas_form(cluster, node, clients):
+    """The node finds its quorum through bootstrap servers, as in the files of Kafka 4."""
+    servers = ",".join(f"{one.host}:{cluster.quorum_ports[one.id]}" for one in cluster.nodes)
+    node.settings |= {"process.roles": "broker,controller", "controller.listener.names": "CONTROLLER",
+                      "controller.quorum.bootstrap.servers": servers,
+                      "listeners": f"{clients},CONTROLLER://{node.host}:{cluster.quorum_ports[node.id]}"}
+
+
+def of_kafkas_forms(t, cleanup):
+    single, cluster = Moving("quorum", nodes=1, name="single"), Moving("quorum", settings=STEADY)
+    etcd = stores.make("etcd", 1, "127.0.0.1")
+    t.keep(*single.nodes, *cluster.nodes)
+    for one in etcd, single, cluster:
+        cleanup.callback(one.remove)
+    with t.case("a single broker with Kafka's file becomes a quorum, and starts again with the same file"):
+        take_kafkas_form(single, single[1], f"PLAINTEXT://{single[1].bootstrap}")
+        single.start_all()
+        single.run("topic", "create", "ledger", "--replication-factor", "1")
+        single.restart(single[1], {"ringlog.store.next": single.quorum_url()})
+        single.run("cluster", "move-store")
+        single.kill_all()
+        single.start_all()
+        wait_until(lambda: "it has moved from embedded" in single.run("cluster", "store")[1], "the quorum to have the metadata")
+        single.kill_all()
+    certificates = Certificates(cluster[1].home)
+    certificates.issue("broker", "/CN=broker", "IP:127.0.0.1")
+    with t.case("a quorum with bootstrap servers and mTLS moves to etcd, and starts again with the same files"):
+        etcd.start()
+        for node in cluster.nodes:
+            node.settings |= certificates.between_brokers(node)
+            node.settings["listener.security.protocol.map"] += ",CONTROLLER:PLAINTEXT"
+            take_kafkas_form(cluster, node, node.settings["listeners"])
+        cluster.start()
+        cluster.create_topic("ledger", 3)
+        for node in cluster.nodes:
+            cluster.restart(node, {"ringlog.store.next": etcd.url})
+        cluster.run("cluster", "move-store")
+        cluster.await_store("etcd")
+        cluster.kill_all()
+        cluster.start_all()
+        cluster.await_store("etcd")
+    with t.case("brokers that still demand TLS admit one with the final setting"):
+        cluster.url = etcd.url
+        for node in sorted(cluster.nodes, key=lambda node: node.id == cluster.controller()):
+            del node.settings["ringlog.store.next"]
+            cluster.restart(node, {})
+    with t.case("with etcd, a broker whose file names an outdated truststore reaches the controller"):
+        node, trust = cluster[cluster.others(cluster.controller())[0]], "ssl.truststore.location"
+        cluster.run("config", "set", "--broker", str(node.id), f"listener.name.brokers.{trust}={node.settings[trust]}")
+        cluster.restart(node, {trust: certificates.folder / "foreign-ca.pem"})
+        cluster.await_store("etcd")
+
+
 def run(t):
-    parts = {"cluster": of_cluster, "single": of_single_broker}
+    parts = {"cluster": of_cluster, "single": of_single_broker, "forms": of_kafkas_forms}
     for name in os.environ.get("RINGLOG_TEST_PART", ",".join(parts)).split(","):
         with ExitStack() as cleanup:
             parts[name](t, cleanup)

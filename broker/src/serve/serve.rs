@@ -224,13 +224,15 @@ async fn run_under<G>(
     let locked = Locked::open_after_predecessor(&config, kind, PREDECESSOR_TIMEOUT).await?;
     let first_dir = locked.first().to_owned();
     superseded::check(&first_dir)?;
+    log_dirs::record_first_store(&config, &first_dir);
     let meeting = Meeting::unique();
     let secret = store::cluster_secret(&config);
     let transition = Transition::resume(&config, locked.first(), log_dirs::was_member(locked.first()));
     let reachability = Reachability::new(Duration::from_millis(config.cluster.session_timeout_ms));
     let control_connector =
         Connector::to_control_threads(&config, secret.clone())?.sharing(&transition, &reachability);
-    if !config.quorum_bootstrap.is_empty() {
+    // After a move to another store, nobody knows voters any more.
+    if !config.quorum_bootstrap.is_empty() && matches!(store::in_use(&config), StoreUrl::Quorum(_)) {
         life.enter(Stage::Metadata);
         let finding = Box::pin(find_voters(&config, &locked, &control_connector, &metrics));
         let voters = match select(&mut signal, finding).await {

@@ -359,6 +359,7 @@ impl BrokerConfig {
         }
         warnings.extend(config.security_warnings());
         warnings.extend(config.control_warnings());
+        warnings.extend(config.move_warnings());
         warnings.extend(inter_broker::doubt(&reader(&config.settings)).map(Warning::BetweenBrokers));
         warnings.extend(config.unmet().into_iter().map(Warning::Unmet));
         let without_certificates = config.listeners_without_certificates().into_iter();

@@ -26,6 +26,9 @@ pub enum TlsDemand {
     Required,
     /// Required unless a registered broker has no TLS. For settings that earlier releases ignore.
     OnceAllHaveIt,
+    /// Used wherever it works: a connection whose TLS fails is repeated without. No property has asked for it, and a secret in the
+    /// store identifies the brokers.
+    Opportunistic,
 }
 
 impl ControlTls {
@@ -59,10 +62,13 @@ impl ControlTls {
     }
 }
 
-/// The TLS of the listener between brokers, if its certificates are all that tells a quorum's brokers from strangers.
+/// The TLS of the listener between brokers, if it asks for certificates, and no configured secret takes their place.
+///
+/// The store does not count. Timeline otherwise: a quorum has moved to etcd. The first broker that restarts with the new
+/// `ringlog.store` has no TLS, and the others still demand it.
 fn certificates_between_brokers(broker: &Reader<'_>) -> Option<ListenerTls> {
     let needs_secret = has_secret(broker) && broker.boolean("ringlog.cluster.secret.required");
-    if needs_secret || !matches!(StoreUrl::of(broker), StoreUrl::Quorum(_)) {
+    if needs_secret {
         return None;
     }
     let security = security::of_listener(broker, &inter_broker::name(broker)?).ok();
@@ -75,17 +81,20 @@ fn with_certificates(
     own: Option<(ListenerTls, TlsDemand)>,
     mut between: ListenerTls,
 ) -> (ListenerTls, TlsDemand) {
+    let store_has_secret = !matches!(StoreUrl::of(broker), StoreUrl::Quorum(_));
     let Some((mut tls, demand)) = own else {
         // Nobody has asked for certificates that name the hosts of the voters.
         between.checks_host_names = false;
-        // While a secret is introduced, some brokers still demand TLS, and later some have given it up.
         let demand = match has_secret(broker) {
+            // Releases up to 0.6.0 have no TLS here. And these files may be outdated, if a dynamic config has replaced them.
+            _ if store_has_secret => TlsDemand::Opportunistic,
+            // While a secret is introduced, some brokers still demand TLS, and later some have given it up.
             true => TlsDemand::Optional,
             false => TlsDemand::OnceAllHaveIt,
         };
         return (between, demand);
     };
-    if !has_secret(broker) {
+    if !store_has_secret && !has_secret(broker) {
         tls.client_auth = ClientAuth::Required;
         tls.stores.truststore = tls.stores.truststore.or(between.stores.truststore);
     }

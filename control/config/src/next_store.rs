@@ -1,8 +1,11 @@
 //! `ringlog.store.next`: the store to which the cluster's metadata is about to move.
 
+use crate::broker::{self, BrokerConfig};
 use crate::error::ConfigError;
 use crate::read::Reader;
+use crate::settings::{Origin, Warning};
 use crate::store_url::StoreUrl;
+use crate::voters::{CONTROL_LISTENER, STORE};
 
 pub(super) const NEXT: &str = "ringlog.store.next";
 
@@ -33,6 +36,75 @@ impl PlannedMove {
     }
 }
 
+impl BrokerConfig {
+    /// Some defaults follow the store, and the files of running clusters rely on that. Names each one that a move would change, so
+    /// that the operator sets it first.
+    pub(super) fn move_warnings(&self) -> Vec<Warning> {
+        let planned = self.planned_move.as_ref();
+        let Some(planned) = planned.filter(|planned| planned.from != StoreUrl::Embedded) else {
+            return Vec::new();
+        };
+        let (before, after) = (
+            self.without_move(&planned.from, None),
+            self.without_move(&planned.to, Some(&planned.address)),
+        );
+        let mut changes = Vec::new();
+        let (old, new) = (&before.replication.listener, &after.replication.listener);
+        if old != new {
+            changes.push(format!(
+                "brokers replicate through {new} instead of {old}. Set inter.broker.listener.name"
+            ));
+        }
+        match (&before.control_tls, &after.control_tls) {
+            (Some(old), Some(new)) => {
+                if old.tls.stores.truststore != new.tls.stores.truststore {
+                    changes.push(format!(
+                        "the control listener has another truststore. Set listener.name.{}.ssl.truststore.location",
+                        new.listener.to_lowercase()
+                    ));
+                }
+                let (old_host, new_host) = (before.control_host(), after.control_host());
+                if new.tls.checks_host_names && old_host != new_host {
+                    changes.push(format!(
+                        "the control listener's certificate must name {new_host} instead of {old_host}"
+                    ));
+                }
+            }
+            (Some(_), None) => {
+                changes.push("the control listener has no TLS. Set ringlog.control.tls".to_owned());
+            }
+            (None, _) => {}
+        }
+        let warning = |change| Warning::BetweenBrokers(format!("with the store of {NEXT}, {change}"));
+        changes.into_iter().map(warning).collect()
+    }
+
+    /// The configuration of a broker that uses only `store`. `address` replaces `ringlog.store`.
+    fn without_move(&self, store: &StoreUrl, address: Option<&str>) -> BrokerConfig {
+        let mut settings = self.settings.clone();
+        settings.remove(NEXT);
+        if !matches!(store, StoreUrl::Quorum(_)) {
+            settings.remove("ringlog.cluster.secret");
+        }
+        if let Some(address) = address {
+            settings.insert(STORE.to_owned(), address.to_owned(), Origin::Derived);
+            if self.origin(CONTROL_LISTENER) == Origin::Derived {
+                settings.remove(CONTROL_LISTENER);
+            }
+        }
+        broker::read(settings)
+    }
+
+    /// The host at which other members reach the control listener.
+    fn control_host(&self) -> String {
+        let bound = self.control_endpoint();
+        match bound.host.is_empty() || bound.is_wildcard() {
+            true => self.advertised_control_host(),
+            false => bound.host,
+        }
+    }
+}
+
 pub(super) fn check(broker: &Reader<'_>) -> Result<(), ConfigError> {
     let Some(PlannedMove { from, to, .. }) = PlannedMove::of(broker) else {
         return Ok(());
@@ -40,7 +112,8 @@ pub(super) fn check(broker: &Reader<'_>) -> Result<(), ConfigError> {
     let why = match (&from, &to) {
         (_, StoreUrl::Embedded) => "cannot be embedded: a cluster does not become a single broker again",
         (StoreUrl::Quorum(_), StoreUrl::Quorum(_)) => {
-            "must be another kind of store than ringlog.store. `ringlog cluster add-voter` and `remove-voter` change a quorum"
+            "must be another kind of store than ringlog.store. `ringlog cluster add-voter` and `remove-voter` change a quorum. If \
+             this broker has moved already, give ringlog.store that address, and remove ringlog.store.next"
         }
         _ if from.scheme() == to.scheme() => {
             "must be another kind of store than ringlog.store. To reach another one of the same kind, move through a quorum"
@@ -56,48 +129,4 @@ pub(super) fn check(broker: &Reader<'_>) -> Result<(), ConfigError> {
 }
 
 #[cfg(test)]
-mod tests {
-    use crate::{BrokerConfig, Settings};
-
-    const SECRET: &str = "ringlog.cluster.secret=0123456789abcdef0123456789abcdef";
-    const QUORUM: &str = "quorum://1@localhost:9";
-
-    fn start(from: &str, to: &str, more: &str) -> Result<BrokerConfig, String> {
-        let mut settings = Settings::default();
-        let file = format!("ringlog.store={from}\nringlog.store.next={to}\n{more}");
-        settings.add_file(file.as_bytes()).unwrap();
-        let started = BrokerConfig::from_settings(settings);
-        started
-            .map(|(config, _)| config)
-            .map_err(|error| error.to_string())
-    }
-
-    /// Breaks in production: a future voter listens on a random port, or a single broker has no control listener.
-    #[test]
-    fn a_prepared_broker_follows_the_rules_of_the_stricter_store() {
-        for (from, to, rules) in [
-            ("zookeeper://z:1", QUORUM, "quorum"),
-            (QUORUM, "etcd://e:1", "quorum"),
-            ("embedded", "etcd://e:1", "etcd"),
-        ] {
-            let config = start(from, to, SECRET).unwrap();
-            assert_eq!(config.store.scheme(), rules);
-            assert_eq!(config.planned_move.unwrap().address, to);
-        }
-        assert_eq!(start(QUORUM, QUORUM, "").unwrap().planned_move, None);
-    }
-
-    /// Breaks in production: a move opens the control listener to strangers, or ends in a store that cannot take the cluster.
-    #[test]
-    fn impossible_moves_are_rejected() {
-        for (from, to, part) in [
-            ("etcd://e:1", QUORUM, "needs ringlog.cluster.secret"),
-            (QUORUM, "embedded", "cannot be embedded"),
-            (QUORUM, "quorum://2@localhost:9", "add-voter"),
-            ("etcd://e:1", "etcd://f:1", "through a quorum"),
-        ] {
-            let said = start(from, to, "").unwrap_err();
-            assert!(said.contains(part), "{said}");
-        }
-    }
-}
+mod tests;

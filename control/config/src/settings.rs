@@ -260,6 +260,10 @@ impl Settings {
         self.values.insert(name, value);
     }
 
+    pub(super) fn remove(&mut self, name: &str) {
+        self.values.remove(name);
+    }
+
     pub(super) fn origin(&self, name: &str) -> Origin {
         self.origins.get(name).copied().unwrap_or(Origin::Derived)
     }

@@ -1,5 +1,6 @@
 //! Kafka's way to name a quorum: `controller.quorum.voters`, or `controller.quorum.bootstrap.servers`. It selects the store unless
-//! `ringlog.store` is set, or the directory belongs to a cluster with another store.
+//! `ringlog.store` is set, or the directory belongs to a cluster with another store. A move of the directory does not change what a
+//! file with `ringlog.store.next` means.
 
 use std::path::Path;
 
@@ -14,8 +15,8 @@ use super::store_url::StoreUrl;
 
 const VOTERS: &str = "controller.quorum.voters";
 const BOOTSTRAP: &str = "controller.quorum.bootstrap.servers";
-const STORE: &str = "ringlog.store";
-const CONTROL_LISTENER: &str = "ringlog.control.listener";
+pub(super) const STORE: &str = "ringlog.store";
+pub(super) const CONTROL_LISTENER: &str = "ringlog.control.listener";
 
 /// The previous use of the first of `log.dirs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,8 +24,10 @@ pub enum DirectoryUse {
     New,
     /// `kafka-storage format` has prepared it, and no broker has used it.
     Formatted,
-    /// The directory belongs to a quorum of ringlog.
+    /// The directory belongs to a quorum of ringlog, or has just left one that Kafka's properties name.
     Quorum,
+    /// The directory has just moved from the embedded store to a quorum.
+    MovedToQuorum,
     /// The directory belongs to a cluster with another store, or Kafka has used it.
     OtherStore,
 }
@@ -73,10 +76,22 @@ impl BrokerConfig {
             .log_dirs
             .first()
             .map_or(DirectoryUse::New, |dir| look_at(dir));
+        let next = config.planned_move.as_ref().map(|planned| &planned.to);
+        let used = match used {
+            DirectoryUse::MovedToQuorum if matches!(next, Some(StoreUrl::Quorum(_))) => {
+                DirectoryUse::OtherStore
+            }
+            used => used,
+        };
         let is_alone = elements(&broker, property).len() == 1 && config.roles == Roles::Combined;
         let ignored = match used {
             _ if settings.values().contains_key(STORE) => Some("ringlog.store names the store, and has precedence"),
-            DirectoryUse::Quorum => return with_quorum(&settings, property, used),
+            DirectoryUse::Quorum | DirectoryUse::MovedToQuorum => {
+                return with_quorum(&settings, property, DirectoryUse::Quorum);
+            }
+            DirectoryUse::OtherStore if !is_alone && next.is_some() => {
+                Some("this broker moves from the embedded store to that of ringlog.store.next")
+            }
             DirectoryUse::OtherStore if !is_alone => Some(
                 "the directory keeps its store, so this broker stays a cluster of its own. To form one cluster, move one broker's \
                  metadata to a quorum (ringlog.store.next), and start the others on empty directories. To stay alone, remove the \
@@ -103,6 +118,14 @@ impl BrokerConfig {
             reason,
         }));
         Ok((config, warnings))
+    }
+
+    /// The kind of store that a planned move leaves, unless `ringlog.store` names it. The directory has selected it then, and must
+    /// remember it for [`DirectoryUse`].
+    pub fn unnamed_first_store(&self) -> Option<&'static str> {
+        let is_named = self.settings.values().contains_key(STORE) && self.origin(STORE) != Origin::Derived;
+        let planned = self.planned_move.as_ref().filter(|_| !is_named)?;
+        Some(planned.from.scheme())
     }
 
     /// Whether the quorum may have gained voters on other machines, which start later than this one after a power failure.

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 
-use config::{BrokerConfig, Endpoint};
+use config::{BrokerConfig, Endpoint, TlsDemand};
 use metadata::image::ClusterImage;
 use metadata::store::ClusterSecret;
 use net::member_proof::{self, Keys, SECRET_BYTES};
@@ -143,9 +143,31 @@ impl Connector {
     }
 
     async fn open_checked(&self, endpoint: &Endpoint) -> io::Result<Transport> {
-        let transport = self.open_and_prove(endpoint).await?;
+        let transport = match self.open_and_prove(endpoint).await {
+            // A rejected client certificate shows only after the handshake, in the proof.
+            Err(error) if self.may_do_without_tls(&error) => {
+                let plain = Connector {
+                    tls: None,
+                    ..self.clone()
+                };
+                Box::pin(plain.open_and_prove(endpoint)).await?
+            }
+            opened => opened?,
+        };
         self.identities.check(&transport, endpoint).await?;
         Ok(transport)
+    }
+
+    fn may_do_without_tls(&self, error: &io::Error) -> bool {
+        let is_unreachable = matches!(
+            error.kind(),
+            io::ErrorKind::ConnectionRefused | io::ErrorKind::TimedOut
+        );
+        !is_unreachable
+            && self
+                .tls
+                .as_ref()
+                .is_some_and(|tls| tls.demand == TlsDemand::Opportunistic)
     }
 
     /// A broker that has missed a move of the metadata may meet others that know only its second secret.

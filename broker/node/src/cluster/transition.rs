@@ -141,7 +141,7 @@ impl Transition {
     /// Whether connections without TLS are refused now.
     pub fn needs_tls(&self, demand: TlsDemand) -> bool {
         match demand {
-            TlsDemand::Optional => false,
+            TlsDemand::Optional | TlsDemand::Opportunistic => false,
             TlsDemand::Required => true,
             TlsDemand::OnceAllHaveIt => self.is_complete(Protection::ControlTls),
         }

@@ -73,7 +73,9 @@ pub fn secure_control(
     Ok(match settings.demand {
         TlsDemand::Required => listener.with_tls(server),
         // The gate of each connection decides whether it may lack TLS.
-        TlsDemand::Optional | TlsDemand::OnceAllHaveIt => listener.with_optional_tls(server),
+        TlsDemand::Optional | TlsDemand::OnceAllHaveIt | TlsDemand::Opportunistic => {
+            listener.with_optional_tls(server)
+        }
     })
 }
 
