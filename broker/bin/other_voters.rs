@@ -51,6 +51,7 @@ pub(super) fn objections(
     // Epoch 0 never had a leader. So a current leader rejects the fetch, and does not count it as a sign of
     // life of this voter.
     let request = Request::Fetch(FetchRequest {
+        last_crc: None,
         epoch: ControllerEpoch(0),
         replica: ReplicaKey::of(own),
         offset: Offset::ZERO,

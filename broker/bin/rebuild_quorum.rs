@@ -318,8 +318,8 @@ impl Report {
         text += "metadata after this offset is also lost\n";
         text += &match is_rebuilt {
             true => format!(
-                "done: node {node} is the only voter. Start it, then the others, on empty disks. Do not do this on another node: it \
-                 would become a second cluster"
+                "done: node {node} is the only voter. Start it and the brokers that have their disks, and then the nodes whose \
+                 disks were lost. Do not do this on another node: it would become a second cluster"
             ),
             false => {
                 "nothing was changed; --confirm makes this node the only voter. Do this on one node only"

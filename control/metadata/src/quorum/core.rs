@@ -9,6 +9,7 @@ use types::{BrokerId, ControllerEpoch, Offset};
 use super::addresses::Reached;
 use super::event::{Action, Event, NoAnswer, RequestId};
 use super::founding::{Founding, LostDisks};
+use super::history::Seen;
 use super::log_view::LogView;
 use super::message::{LeaderView, Refusal, Request, Response};
 use super::planted::{self, Bug};
@@ -52,6 +53,8 @@ pub struct StartingLog {
     /// Voters in the snapshot; `voters` are those in the log after it.
     pub snapshot_voters: Option<VoterSet>,
     pub voters: Vec<(Offset, VoterSet)>,
+    /// A value of [`Core::seen`] in an earlier process.
+    pub seen: Option<Seen>,
 }
 
 /// Invariants: a leader has itself as `leader`, and its `epoch` is the last one of its log. A follower has
@@ -68,6 +71,7 @@ pub struct Core {
     pub(super) reached: BTreeMap<BrokerId, Reached>,
     pub(super) log: LogView,
     pub(super) high_watermark: Offset,
+    pub(super) seen: Option<Seen>,
     pub(super) role: Role,
     /// This replica's disk is new, and other replicas may rely on records that it lost. It has no vote, and
     /// its epoch is not persisted.
@@ -91,6 +95,7 @@ impl Core {
         for (offset, set) in log.voters {
             voters.push(offset, set);
         }
+        let seen = log.seen;
         let log = LogView::new(log.start, log.snapshot, log.epochs, log.end, voters);
         // A log that was written without a quorum has epochs but no election state.
         let known = state.epoch >= log.last_epoch();
@@ -105,6 +110,7 @@ impl Core {
             reached: BTreeMap::new(),
             high_watermark: log.snapshot().map_or(Offset::ZERO, |id| id.end_offset),
             log,
+            seen: None,
             role: Role::Resigned { deadline: now },
             is_newcomer: false,
             has_records: config.has_records,
@@ -115,6 +121,7 @@ impl Core {
             actions: Vec::new(),
             dirty: false,
         };
+        core.recall(seen);
         if core.is_sole_voter() {
             core.high_watermark = core.log.end();
         }
@@ -169,6 +176,7 @@ impl Core {
         }
         self.admit_if_named();
         self.tick(now);
+        self.track_history();
         self.remind(now);
         self.finish()
     }
@@ -176,7 +184,7 @@ impl Core {
     pub(super) fn finish(&mut self) -> Vec<Action> {
         let mut actions = std::mem::take(&mut self.actions);
         let founded = self.founded.take().map(Action::Found);
-        if std::mem::take(&mut self.dirty) && !self.is_newcomer {
+        if !self.is_epoch_tentative() && std::mem::take(&mut self.dirty) && !self.is_newcomer {
             actions.insert(0, Action::Persist(self.election_state()));
         }
         actions.splice(0..0, founded);
@@ -409,6 +417,7 @@ impl Core {
         let knows_voters = self.log.end() > Offset::ZERO || self.is_dynamic();
         (!self.is_newcomer || planted::is(Bug::NewcomerVotes))
             && knows_voters
+            && !self.has_lost_history()
             && self.log.voters.may_be_voter(&self.node, self.high_watermark)
     }
 }

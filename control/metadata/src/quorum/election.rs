@@ -45,6 +45,9 @@ impl Core {
             return false;
         }
         let own = (self.log.last_epoch(), self.log.end());
+        let own = self
+            .lost_position()
+            .map_or(own, |lost| own.max((lost.epoch, lost.end_offset)));
         let up_to_date = (request.last_epoch, request.end_offset) >= own || planted::is(Bug::LogNotCompared);
         let granted = up_to_date
             && if request.pre_vote {

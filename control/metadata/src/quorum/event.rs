@@ -81,6 +81,8 @@ pub enum Action {
         write: u64,
         entries: Vec<Entry>,
     },
+    /// Copy the log's files to other names, before the [`Action::Truncate`] or [`Action::InstallSnapshot`] that follows.
+    KeepLog,
     /// Truncate the log to this offset.
     Truncate {
         end_offset: Offset,

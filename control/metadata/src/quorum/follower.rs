@@ -55,6 +55,11 @@ impl Core {
         }
     }
 
+    /// Whether the current leader has accepted this log.
+    pub fn is_log_accepted(&self) -> bool {
+        matches!(&self.role, Role::Follower(following) if following.leader_high_watermark.is_some())
+    }
+
     /// Whether the current leader has accepted this log, and has reported no committed record from `end` on.
     pub fn is_leader_committed_below(&self, end: Offset) -> bool {
         match &self.role {
@@ -119,6 +124,7 @@ impl Core {
             replica: self.node,
             offset: self.log.end(),
             last_epoch: self.log.last_epoch(),
+            last_crc: None,
             high_watermark: self.high_watermark,
             is_newcomer: self.is_newcomer,
         }
@@ -188,11 +194,13 @@ impl Core {
         // If its epoch is an earlier one, no replica would follow it or report why.
         let is_leader = self.leader == Some(from) || response.view.leader == Some(from);
         if is_leader && self.is_other_log(&response.view) {
-            self.actions.push(Action::Fault(format!(
-                "the metadata here belongs to another log than that of leader {from}, whose cluster was \
-                 founded again on empty disks. This directory stays unchanged; its records and metadata are \
-                 complete"
-            )));
+            // Without a commit, the sender may be a deposed first leader, whose id a later one has replaced.
+            if response.high_watermark > Offset::ZERO {
+                self.refuse_leader(
+                    from,
+                    "has another log: its cluster was founded again on empty disks",
+                );
+            }
             return;
         }
         let Role::Follower(following) = &mut self.role else {
@@ -202,7 +210,7 @@ impl Core {
             return;
         }
         if let FetchOutcome::Refused(refusal) = &response.outcome {
-            self.fetch_refused(now, *refusal);
+            self.fetch_refused(now, from, *refusal);
             return;
         }
         following.heard = Some(now);
@@ -214,21 +222,22 @@ impl Core {
                 following.leader_high_watermark = Some(response.high_watermark);
                 self.take_records(entries, response.high_watermark);
             }
-            FetchOutcome::Diverging { epoch, end_offset } => self.take_divergence(epoch, end_offset),
-            FetchOutcome::Snapshot(id) if id.end_offset >= self.high_watermark => {
-                following.fetching = Fetching::SnapshotDue(id, 0, now);
-            }
-            FetchOutcome::Snapshot(_) | FetchOutcome::Refused(_) => {
-                following.fetching = Fetching::Due(now + self.timers.retry);
-            }
+            FetchOutcome::Diverging { epoch, end_offset } => self.take_divergence(from, epoch, end_offset),
+            FetchOutcome::Snapshot(id) => self.take_snapshot(now, from, id),
+            FetchOutcome::Refused(_) => {}
         }
     }
 
-    fn fetch_refused(&mut self, now: Instant, refusal: Refusal) {
+    fn fetch_refused(&mut self, now: Instant, leader: BrokerId, refusal: Refusal) {
         let again = now + self.timers.retry;
         match (&mut self.role, refusal) {
             // it has resigned, and its answer proves it
             (Role::Follower(_), Refusal::NotLeader) => self.detach(now),
+            (Role::Follower(_), Refusal::OtherRecords) => {
+                let why =
+                    "has other records at the same offset and epoch: its log has grown from an older copy";
+                self.refuse_leader(leader, why);
+            }
             (Role::Follower(following), _) => following.fetching = Fetching::Due(again),
             _ => {}
         }
@@ -270,19 +279,33 @@ impl Core {
         });
     }
 
+    fn take_snapshot(&mut self, now: Instant, leader: BrokerId, id: SnapshotId) {
+        // A snapshot whose last epoch is before that of a committed record lacks that record, wherever it ends.
+        let covered = self
+            .seen
+            .map(|seen| seen.position)
+            .filter(|seen| seen.end_offset <= id.end_offset);
+        let shared_end = match covered.is_some_and(|seen| id.epoch < seen.epoch) {
+            true => self.log.end_of_epoch(id.epoch).1,
+            false => id.end_offset,
+        };
+        if self.may_give_up(leader, shared_end)
+            && let Role::Follower(following) = &mut self.role
+        {
+            following.fetching = Fetching::SnapshotDue(id, 0, now);
+        }
+    }
+
     /// The log diverges from the leader's before the fetched offset. Truncates to where they may agree, and
     /// fetches again.
-    fn take_divergence(&mut self, epoch: ControllerEpoch, end_offset: Offset) {
+    fn take_divergence(&mut self, leader: BrokerId, epoch: ControllerEpoch, end_offset: Offset) {
         let (_, own_end) = self.log.end_of_epoch(epoch);
         let end_offset = end_offset.min(own_end);
-        if end_offset < self.high_watermark || end_offset < self.log.start_offset() {
-            self.fault(format!(
-                "leader {:?} of epoch {} has other records from {end_offset} on, and they are committed up to {}",
-                self.leader, self.epoch, self.high_watermark
-            ));
+        if !self.may_give_up(leader, end_offset) {
             return;
         }
         if end_offset < self.log.end() {
+            self.keep_log_if_rebuilt();
             self.log.truncate(end_offset);
             self.actions.push(Action::Truncate { end_offset });
         }
@@ -323,6 +346,7 @@ impl Core {
                     bytes: part.bytes,
                 });
                 if is_complete {
+                    self.keep_log_if_rebuilt();
                     self.actions.push(Action::InstallSnapshot { id });
                 }
             }

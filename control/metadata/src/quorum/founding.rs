@@ -210,7 +210,7 @@ impl Core {
             // It has voted for a founder, and needs only the directories to lead. If a log exists, the
             // directories must be those that gave the log its id. With the new disk of a voter that had
             // acknowledged records, it would lead without these records.
-            let is_of_log = |holder: Holder| holder.log_id == Some(self.founders().new_log_id());
+            let is_of_log = |holder: Holder| holder.log_id.is_some_and(|id| self.founders().has_founded(id));
             if self.founding.reported.len() == others && self.founding.holder.is_none_or(is_of_log) {
                 self.found(now);
             }
@@ -248,7 +248,7 @@ impl Core {
     fn found(&mut self, now: Instant) {
         let voters = self.founders();
         self.founding = Founding::default();
-        let log_id = voters.new_log_id();
+        let log_id = voters.new_log_id(self.chance.next_u64());
         let voters = voters.of_log(Some(log_id));
         tracing::info!(%voters, "every initial voter has reported an empty disk: founding a cluster");
         self.log.voters = self.log.voters.replaced(Some(voters.clone()));
@@ -380,17 +380,6 @@ impl Core {
                 waiting_for = ?silent,
                 "waiting until every initial voter has reported an empty disk, to found a cluster"
             );
-        }
-    }
-
-    /// Whether the leader's log has another origin than this replica's own. Following it would truncate
-    /// committed records.
-    pub(super) fn is_other_log(&self, view: &LeaderView) -> bool {
-        match view.log {
-            _ if planted::is(Bug::YoungerLogFollowed) => false,
-            Holding::Log(Some(id)) => self.log.has_decisions() && !self.log.voters.keep_log(id),
-            // an earlier release, or a log that it founded
-            Holding::Log(None) | Holding::Unknown | Holding::Nothing(_) => false,
         }
     }
 

@@ -119,7 +119,9 @@ impl Core {
             granting,
         }];
         if epoch_start == Offset::ZERO && self.is_dynamic() {
-            records.extend(dynamic_voters(self.voters().clone()));
+            let random = self.chance.next_u64();
+            let log_id = self.voters().new_log_id(random);
+            records.extend(dynamic_voters(self.voters().clone().of_log(Some(log_id))));
         }
         self.append_own(now, Entry::control(epoch_start, self.epoch, records));
         self.tick_leader(now);
@@ -326,12 +328,15 @@ impl Core {
     }
 
     fn answer_fetch(&mut self, id: RequestId, outcome: FetchOutcome) {
-        let response = FetchResponse {
+        self.answer(id, self.fetch_response(outcome));
+    }
+
+    pub fn fetch_response(&self, outcome: FetchOutcome) -> Response {
+        Response::Fetch(FetchResponse {
             view: self.view(),
             high_watermark: self.high_watermark,
             outcome,
-        };
-        self.answer(id, Response::Fetch(response));
+        })
     }
 
     pub(super) fn handle_fetch_snapshot(

@@ -58,6 +58,9 @@ pub struct FetchRequest {
     pub offset: Offset,
     /// Epoch of the record before `offset`.
     pub last_epoch: ControllerEpoch,
+    /// CRC of the batch before `offset`. The host adds it until a leader has accepted the log. Voters that were restored from old copies
+    /// use offsets and epochs a second time, so only this shows that their records differ.
+    pub last_crc: Option<u32>,
     /// The high watermark that the follower knows (KIP-1166). The leader answers at once if its own is
     /// higher.
     pub high_watermark: Offset,
@@ -189,6 +192,8 @@ pub enum Refusal {
     InvalidRequest,
     SnapshotNotFound,
     PositionOutOfRange,
+    /// The leader has another batch at the same offset and epoch.
+    OtherRecords,
     /// The log could not be read.
     Storage,
 }

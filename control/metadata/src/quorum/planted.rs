@@ -45,4 +45,12 @@ types::planted_bugs! {
         /// A replica follows a log that was founded after its own.
         YoungerLogFollowed,
     }
+    /// The scenario `controllers` of the simulation of clusters finds these.
+    OF_CONTROLLERS {
+        /// The id of a log depends only on the founders' directories, and a restart forgets which records were committed. Each of the
+        /// two rules alone protects a broker from controllers that were formatted again.
+        FormattedLogFollowed,
+        /// A restart forgets which records were committed.
+        CommitsForgotten,
+    }
 }

@@ -7,6 +7,7 @@ use thiserror::Error;
 use types::{BrokerId, DirectoryId, Offset};
 use uuid::Uuid;
 
+use super::planted::{self, Bug};
 use super::replica::ReplicaKey;
 use config::Endpoint;
 
@@ -53,9 +54,28 @@ impl VoterSet {
         VoterSet { log_id, ..self }
     }
 
-    /// Id for a log that these voters found. Founders with the same set compute the same id; any other disk
-    /// gives another id. 128 bits of FNV-1a.
-    pub fn new_log_id(&self) -> Uuid {
+    /// Id for a log that these voters found. One half is `random`, because `kafka-storage format` gives new disks the same directory ids
+    /// again. The other half identifies the founders, for [`VoterSet::has_founded`].
+    pub fn new_log_id(&self, random: u64) -> Uuid {
+        let (founders, rest) = self.derived_log_id().as_u64_pair();
+        Uuid::from_u64_pair(
+            founders,
+            if planted::is(Bug::FormattedLogFollowed) {
+                rest
+            } else {
+                random
+            },
+        )
+    }
+
+    /// Whether the log with this id was founded on the directories of these voters.
+    pub(super) fn has_founded(&self, log_id: Uuid) -> bool {
+        self.derived_log_id().as_u64_pair().0 == log_id.as_u64_pair().0
+    }
+
+    /// Id for a log that continues another store, which each broker computes by itself. Releases up to 0.6.0 give it to every log. 128
+    /// bits of FNV-1a.
+    pub fn derived_log_id(&self) -> Uuid {
         let mut bits: u128 = 0x6c62_272e_07bb_0142_62b8_2175_6295_c58d;
         for voter in self.iter() {
             let id = voter.key.id.0.to_be_bytes();

@@ -118,8 +118,8 @@ pub enum OpenError {
     )]
     Gap { log_start: Offset, snapshot_end: Offset },
     #[error(
-        "{damage}. If other voters run, they have the same metadata: move all files out of the folder {}, start this broker, and \
-         run `ringlog cluster remove-voter {id}` and then `ringlog cluster add-voter`. Its partitions stay",
+        "{damage}. If other voters run, they have the same metadata: move all files out of the folder {} and keep them, start this \
+         broker, and run `ringlog cluster remove-voter {id}` and then `ringlog cluster add-voter`. Its partitions stay",
         .dir.display()
     )]
     DamagedVoter {

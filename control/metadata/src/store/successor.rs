@@ -122,7 +122,7 @@ async fn encode(id: SnapshotId, first: &ClusterImage) -> Result<Vec<u8>, OpenErr
             port: voter.port,
         },
     }));
-    let log_id = voters.new_log_id();
+    let log_id = voters.derived_log_id();
     let voters = Some(voters.of_log(Some(log_id))).filter(|voters| !voters.is_empty());
     let (image, quorum, now) = (
         first.clone(),

@@ -47,6 +47,8 @@ pub fn finish(dir: &Path) -> io::Result<()> {
     if disk::exists(&dir.join(POSITION_FILE)) {
         disk::remove_file(&dir.join(POSITION_FILE))?;
     }
+    // The next quorum's log has another id.
+    disk::remove_if_present(&dir.join(super::kraft::SEEN_FILE))?;
     if store == QUORUM {
         disk::create_dir_all(&log)?;
         secrecy::restrict_directory(&log);

@@ -162,7 +162,7 @@ pub(super) fn fetch(cluster_id: Option<&str>, request: &FetchRequest) -> kafka::
                 .with_topic_id(TOPIC_ID)
                 .with_partitions(vec![partition]),
         ])
-        .with_unknown_tagged_fields(tagged::newcomer(request.is_newcomer))
+        .with_unknown_tagged_fields(tagged::of_fetch(request.is_newcomer, request.last_crc))
 }
 
 pub(super) fn read_fetch(request: &kafka::FetchRequest) -> Option<FetchRequest> {
@@ -175,6 +175,7 @@ pub(super) fn read_fetch(request: &kafka::FetchRequest) -> Option<FetchRequest> 
         offset: Offset(partition.fetch_offset),
         last_epoch: ControllerEpoch(partition.last_fetched_epoch),
         high_watermark: Offset(partition.high_watermark),
+        last_crc: tagged::read_last_crc(&request.unknown_tagged_fields),
         number: 0,
         is_newcomer: tagged::is_newcomer(&request.unknown_tagged_fields),
     })

@@ -39,6 +39,7 @@ pub(super) fn code(refusal: Option<Refusal>) -> i16 {
         Some(Refusal::InvalidRequest) => ErrorCode::InvalidRequest,
         Some(Refusal::SnapshotNotFound) => ErrorCode::SnapshotNotFound,
         Some(Refusal::PositionOutOfRange) => ErrorCode::PositionOutOfRange,
+        Some(Refusal::OtherRecords) => ErrorCode::InconsistentTopicId,
         Some(Refusal::Storage) => ErrorCode::KafkaStorageError,
     };
     code.code()
@@ -53,6 +54,7 @@ pub(super) fn refusal(code: i16) -> Option<Refusal> {
         ErrorCode::InvalidVoterKey => Some(Refusal::InvalidVoterKey),
         ErrorCode::SnapshotNotFound => Some(Refusal::SnapshotNotFound),
         ErrorCode::PositionOutOfRange => Some(Refusal::PositionOutOfRange),
+        ErrorCode::InconsistentTopicId => Some(Refusal::OtherRecords),
         ErrorCode::KafkaStorageError => Some(Refusal::Storage),
         _ => Some(Refusal::InvalidRequest),
     }

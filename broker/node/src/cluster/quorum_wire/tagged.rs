@@ -13,6 +13,8 @@ const NEWCOMER: i32 = 10_000;
 const HOLDING: i32 = 10_001;
 /// In the response to DescribeCluster, without content: the cluster's id is only a proposal.
 const PROPOSAL: i32 = 10_002;
+/// In a Fetch: the CRC of the replica's last batch.
+const LAST_CRC: i32 = 10_003;
 /// In the error response to DescribeCluster: the id of a node that knows no voters yet.
 const SEARCHING: i32 = 10_020;
 
@@ -21,11 +23,14 @@ const LOG: u8 = 1;
 
 pub(super) type Tagged = BTreeMap<i32, Bytes>;
 
-pub(super) fn newcomer(is_newcomer: bool) -> Tagged {
-    is_newcomer
-        .then(|| (NEWCOMER, Bytes::new()))
-        .into_iter()
-        .lean_collect()
+pub(super) fn of_fetch(is_newcomer: bool, last_crc: Option<u32>) -> Tagged {
+    let newcomer = is_newcomer.then(|| (NEWCOMER, Bytes::new()));
+    let last_crc = last_crc.map(|crc| (LAST_CRC, Bytes::copy_from_slice(&crc.to_be_bytes())));
+    newcomer.into_iter().chain(last_crc).lean_collect()
+}
+
+pub(super) fn read_last_crc(fields: &Tagged) -> Option<u32> {
+    Some(u32::from_be_bytes(fields.get(&LAST_CRC)?[..].try_into().ok()?))
 }
 
 pub(super) fn is_newcomer(fields: &Tagged) -> bool {
@@ -96,6 +101,6 @@ mod tests {
             let fields = Tagged::from([(HOLDING, Bytes::from_static(odd))]);
             assert_eq!(read_holding(&fields), Holding::Log(None), "{odd:?}");
         }
-        assert!(is_newcomer(&newcomer(true)) && !is_newcomer(&newcomer(false)));
+        assert!(is_newcomer(&of_fetch(true, None)) && !is_newcomer(&of_fetch(false, Some(7))));
     }
 }

@@ -84,6 +84,7 @@ fn what_is_asked_arrives_as_it_was() {
     };
     assert_eq!(asks::read_end(&asked(1, &asks::end(Some("c"), &end))), Some(end));
     let fetch = FetchRequest {
+        last_crc: Some(0xfeed_beef),
         epoch: ControllerEpoch(3),
         replica: key(2),
         offset: Offset(12),
@@ -144,6 +145,7 @@ fn what_is_answered_arrives_as_it_was() {
         Some(plain)
     );
     let request = FetchRequest {
+        last_crc: Some(0xfeed_beef),
         epoch: ControllerEpoch(7),
         replica: key(1),
         offset: Offset(0),

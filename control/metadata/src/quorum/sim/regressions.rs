@@ -245,6 +245,7 @@ impl Lab {
 
     fn fetch(&mut self, from: i32, at: i32, offset: i64, last: i32) -> Vec<Action> {
         self.ask(Request::Fetch(FetchRequest {
+            last_crc: None,
             epoch: epoch(at),
             replica: key(from),
             offset: Offset(offset),
@@ -682,7 +683,7 @@ fn answer_of_another_log(asked: FetchRequest, epoch: ControllerEpoch, outcome: F
                 endpoint: None,
                 log: Holding::Log(Some(Uuid::from_u128(2))),
             },
-            high_watermark: Offset(0),
+            high_watermark: Offset(3),
             outcome,
         }),
     }

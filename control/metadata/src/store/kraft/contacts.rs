@@ -143,7 +143,12 @@ impl Host {
             }
             Some(leader) if !self.contacts.is_silent(now, leader) => return None,
             Some(leader) => format!("the quorum's leader, broker {}, does not answer", leader.0),
-            None => format!("the quorum has no leader in epoch {}", core.epoch()),
+            None => match core.lack() {
+                Some(lack) => format!(
+                    "{lack}, so it waits for a leader. If no node has a newer log, `ringlog cluster rebuild-quorum` accepts the loss"
+                ),
+                None => format!("the quorum has no leader in epoch {}", core.epoch()),
+            },
         };
         let silent = self.contacts.silent(now, own, core.voters());
         Some(match silent.is_empty() {

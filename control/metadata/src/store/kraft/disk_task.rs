@@ -11,7 +11,8 @@ use types::Offset;
 
 use super::files::InstallError;
 use super::host::{FULL_RETRY, Host};
-use crate::quorum::Event;
+use super::kept;
+use crate::quorum::{Event, VoterSet};
 use crate::store::error::{AppendError, LogFault};
 use crate::store::meta_log::SnapshotId;
 
@@ -28,6 +29,8 @@ pub(super) enum Op {
         /// Number of the last write that was dropped from the queue.
         write: Option<u64>,
     },
+    /// Copy the files, before a rebuilt quorum takes records back.
+    Keep,
     /// Begin a new file.
     Begin {
         done: RefCell<Option<oneshot::Sender<io::Result<()>>>>,
@@ -42,7 +45,7 @@ impl Op {
     pub(super) fn bytes(&self) -> usize {
         match self {
             Op::Write { bytes, .. } => bytes.len(),
-            Op::Truncate { .. } | Op::Begin { .. } | Op::Install { .. } => 0,
+            Op::Keep | Op::Truncate { .. } | Op::Begin { .. } | Op::Install { .. } => 0,
         }
     }
 }
@@ -94,6 +97,7 @@ impl Host {
                 write, end, bytes, ..
             } => Task::Write(*write, *end, bytes.clone()),
             Op::Truncate { end, write } => Task::Truncate(*end, *write),
+            Op::Keep => Task::Keep,
             Op::Begin { done } => Task::Begin(done.take()),
             Op::Install { id, bytes } => Task::Install(*id, bytes.clone()),
         })
@@ -123,6 +127,18 @@ impl Host {
                 }
                 Ok(written(write))
             }
+            Task::Keep => {
+                let dir = self.files.borrow().dir.clone();
+                let suffix = kept::before_rebuild(self.files.borrow().end());
+                let copied = kept::copy(dir.clone(), suffix.clone()).await;
+                copied.map_err(|error| LogFault::new("copy", &dir, &error))?;
+                tracing::warn!(
+                    dir = %dir.display(),
+                    suffix,
+                    "the quorum was rebuilt, and may lack records of this log: a copy of its files stays"
+                );
+                Ok(None)
+            }
             Task::Begin(done) => {
                 let begun = self.files.borrow_mut().begin_segment();
                 let failure = begun.as_ref().err().filter(|error| is_disk_failure(error));
@@ -132,25 +148,36 @@ impl Host {
                 }
                 fault.map_or(Ok(None), Err)
             }
-            Task::Install(id, bytes) => {
-                let installed = self.files.borrow_mut().install(id, &bytes);
-                match installed {
-                    Ok(voters) => {
-                        tracing::info!(
-                            end_offset = id.end_offset.0,
-                            "a snapshot of the leader was installed"
-                        );
-                        Ok(Some(Event::SnapshotInstalled { id, voters }))
-                    }
-                    Err(InstallError::Fault(fault)) => Err(fault),
-                    Err(InstallError::NoSpace) => Ok(Some(Event::SnapshotUnusable { id })),
-                    Err(InstallError::Unusable(error)) => {
-                        tracing::error!(%error, "the leader's snapshot cannot be used");
-                        Ok(Some(Event::SnapshotUnusable { id }))
-                    }
+            Task::Install(id, bytes) => match self.install(id, &bytes).await {
+                Ok(voters) => {
+                    tracing::info!(
+                        end_offset = id.end_offset.0,
+                        "a snapshot of the leader was installed"
+                    );
+                    Ok(Some(Event::SnapshotInstalled { id, voters }))
                 }
+                Err(InstallError::Fault(fault)) => Err(fault),
+                Err(InstallError::NoSpace) => Ok(Some(Event::SnapshotUnusable { id })),
+                Err(InstallError::Unusable(error)) => {
+                    tracing::error!(%error, "the leader's snapshot cannot be used");
+                    Ok(Some(Event::SnapshotUnusable { id }))
+                }
+            },
+        }
+    }
+
+    /// Keeps a copy of the log if the disk has space for both. A replica that cannot catch up would endanger the quorum.
+    async fn install(&self, id: SnapshotId, bytes: &[u8]) -> Result<Option<VoterSet>, InstallError> {
+        let (dir, end) = (self.files.borrow().dir.clone(), self.files.borrow().end());
+        if end == Offset::ZERO || kept::copy(dir.clone(), kept::REPLACED.to_owned()).await.is_ok() {
+            let installed = self.files.borrow_mut().install(id, bytes);
+            if !matches!(installed, Err(InstallError::NoSpace)) {
+                return installed;
             }
         }
+        tracing::warn!("the leader's snapshot replaces this log without a copy, which could not be stored");
+        let _the_next_copy_tries_again = kept::remove(&dir, kept::REPLACED);
+        self.files.borrow_mut().install(id, bytes)
     }
 }
 
@@ -161,6 +188,7 @@ const IDLE: std::time::Duration = std::time::Duration::from_secs(1);
 enum Task {
     Write(Option<u64>, Offset, Bytes),
     Truncate(Offset, Option<u64>),
+    Keep,
     Begin(Option<oneshot::Sender<io::Result<()>>>),
     Install(SnapshotId, Vec<u8>),
 }

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use engine::batch::{Batch, CRC_START, crc::crc32c};
 use engine::log::{is_disk_failure, is_disk_full};
 use reactor::{File, disk};
 use types::Offset;
@@ -88,6 +89,7 @@ impl Files {
             end,
             snapshot_voters,
             voters: later,
+            seen: None,
         };
         let files = Files {
             dir,
@@ -204,6 +206,15 @@ impl Files {
             segment.read_bytes(from, end, max_bytes, &mut bytes)?;
         }
         Ok(bytes)
+    }
+
+    /// The CRC of the batch with the record before `end`. `None` if the files lack it, or it is damaged.
+    pub(super) fn crc_before(&self, end: Offset) -> Option<u32> {
+        let last = end.saturating_add(-1);
+        let bytes = self.read_bytes(last, self.end(), 1).ok()?;
+        let (batch, _) = Batch::split_first(&bytes).ok()?;
+        let is_intact = batch.base_offset() <= last && batch.verify_crc().is_ok();
+        batch.bytes().get(CRC_START..).filter(|_| is_intact).map(crc32c)
     }
 
     /// Begins a new file for the next records, so that the older files can be removed as a whole.

@@ -22,10 +22,12 @@ use super::identity::Identity;
 use super::network::{ChangeOutcome, QuorumPeers};
 use super::own_address::AddressCheck;
 use super::pending::{AppendOutcome, PendingAppend, append_outcome};
+use super::seen_file::SeenFile;
 use super::{election_state, encode};
 use crate::quorum::{
-    Action, Core, Description, Entry, Event, FetchOutcome, FetchResponse, FetchSnapshotResponse, LeaderView,
-    NoAnswer, Refusal, Request, RequestId, Response, SnapshotPart, VoterChange,
+    Action, Core, Description, Entry, Event, FetchOutcome, FetchRequest, FetchResponse,
+    FetchSnapshotResponse, LeaderView, NoAnswer, Refusal, Request, RequestId, Response, SnapshotPart,
+    VoterChange,
 };
 use crate::record::Record;
 use crate::store::batch;
@@ -60,6 +62,7 @@ pub(super) struct Host {
     pub(super) contacts: Contacts,
     pub(super) disk_space: DiskSpace,
     pub(super) address_check: AddressCheck,
+    seen_file: Rc<SeenFile>,
     not_before: Cell<Instant>,
     next_request: Cell<u64>,
     asked: RefCell<BTreeMap<RequestId, oneshot::Sender<Response>>>,
@@ -75,6 +78,7 @@ impl Host {
         identity: Identity,
         core: Core,
         files: Files,
+        seen_file: Rc<SeenFile>,
         contacts: Contacts,
     ) -> Rc<Host> {
         Rc::new_cyclic(|own| Host {
@@ -90,6 +94,7 @@ impl Host {
             contacts,
             disk_space: DiskSpace::default(),
             address_check: AddressCheck::default(),
+            seen_file,
             not_before: Cell::new(Instant::default()),
             next_request: Cell::new(0),
             asked: RefCell::default(),
@@ -133,6 +138,11 @@ impl Host {
     /// Passes a request of another replica to the core.
     pub(super) fn ask_core(&self, request: Request) -> oneshot::Receiver<Response> {
         let (answer, answered) = reactor::oneshot();
+        if matches!(&request, Request::Fetch(fetch) if self.has_other_records(fetch)) {
+            let refused = FetchOutcome::Refused(Refusal::OtherRecords);
+            let _receiver_is_here = answer.send(self.core.borrow().fetch_response(refused));
+            return answered;
+        }
         let id = self.next_request();
         {
             let mut asked = self.asked.borrow_mut();
@@ -144,6 +154,24 @@ impl Host {
         }
         self.step(Event::Asked { id, request });
         answered
+    }
+
+    /// Whether this replica leads, and the follower's last batch only seems to be one of its log. The core must not count that Fetch.
+    fn has_other_records(&self, fetch: &FetchRequest) -> bool {
+        let Some(crc) = fetch.last_crc else {
+            return false;
+        };
+        let core = self.core.borrow();
+        let log = core.log();
+        let seems_equal = core.is_leader()
+            && fetch.offset <= log.durable()
+            && log.epoch_at(fetch.offset.saturating_add(-1)) == Some(fetch.last_epoch);
+        seems_equal
+            && self
+                .files
+                .borrow()
+                .crc_before(fetch.offset)
+                .is_some_and(|own| own != crc)
     }
 
     pub(super) fn change_voters(&self, change: VoterChange) -> oneshot::Receiver<ChangeOutcome> {
@@ -184,6 +212,9 @@ impl Host {
         }
         for (action, encoded) in actions.into_iter().zip(done.into_iter().flatten()) {
             self.act(action, encoded);
+        }
+        if let Some(seen) = self.core.borrow().seen() {
+            self.seen_file.store(seen);
         }
         self.settle();
         self.changed.notify_waiters();
@@ -269,6 +300,7 @@ impl Host {
             // already done in [`Self::prepare`]
             Action::Persist(_) | Action::Found(_) => {}
             Action::Append { write, entries } => self.enqueue(write, &entries, encoded),
+            Action::KeepLog => self.queue.borrow_mut().push_back(Op::Keep),
             Action::Truncate { end_offset } => self.truncate(end_offset),
             Action::Ask { to, request } => self.ask(to, request),
             Action::Answer { id, response } => self.answer(id, response),
@@ -349,7 +381,12 @@ impl Host {
     }
 
     /// The core gets every answer, as it would those of a duplicated request. It learns of a failure if all endpoints fail.
-    fn ask(&self, to: BrokerId, request: Request) {
+    fn ask(&self, to: BrokerId, mut request: Request) {
+        if let Request::Fetch(fetch) = &mut request
+            && !self.core.borrow().is_log_accepted()
+        {
+            fetch.last_crc = self.files.borrow().crc_before(fetch.offset);
+        }
         let own = self.own.clone();
         let endpoints = self.core.borrow().endpoints_to_ask(to);
         let asked = endpoints.into_iter().filter_map(|endpoint| {
@@ -407,7 +444,7 @@ impl Host {
                     unwritten.retain(|(base, _): &(Offset, &Bytes)| base < end);
                 }
                 Op::Write { base, bytes, .. } => unwritten.push((*base, bytes)),
-                Op::Begin { .. } | Op::Install { .. } => {}
+                Op::Keep | Op::Begin { .. } | Op::Install { .. } => {}
             }
         }
         let mut bytes = Vec::new();
@@ -563,7 +600,8 @@ fn stores_data(action: &Action) -> bool {
         | Action::Append { .. }
         | Action::StoreSnapshot { .. }
         | Action::InstallSnapshot { .. } => true,
-        Action::Truncate { .. }
+        Action::KeepLog
+        | Action::Truncate { .. }
         | Action::Ask { .. }
         | Action::Answer { .. }
         | Action::AnswerRecords { .. }

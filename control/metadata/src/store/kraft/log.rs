@@ -16,6 +16,7 @@ use super::files::{self, Files};
 use super::host::Host;
 use super::identity::{Identity, derived_cluster_id};
 use super::network::{QuorumNetwork, QuorumServer};
+use super::seen_file::SeenFile;
 use crate::image::ClusterImage;
 use crate::quorum::{Core, CoreConfig, Event, ReplicaKey, Timers, VoterSet};
 use crate::record::Record;
@@ -50,7 +51,7 @@ pub struct QuorumMetaLog(Rc<Open>);
 struct Open {
     host: Rc<Host>,
     election: Duration,
-    tasks: [Task<()>; 3],
+    tasks: [Task<()>; 4],
 }
 
 impl Drop for Open {
@@ -67,7 +68,9 @@ impl QuorumMetaLog {
     pub fn open(config: &QuorumConfig, member: &Member) -> Result<(QuorumMetaLog, String), OpenError> {
         let dir = config.dir.join(LOG_DIR);
         let with_remedy = |error: OpenError| error.of_voter(member.id, &dir);
-        let (files, log) = Files::open(dir.clone()).map_err(with_remedy)?;
+        let (files, mut log) = Files::open(dir.clone()).map_err(with_remedy)?;
+        let seen_file = Rc::new(SeenFile::open(&config.dir));
+        log.seen = seen_file.stored();
         let state = election_state::load(&files.dir).map_err(with_remedy)?;
         let directory = member.log_dirs.first().copied().unwrap_or(DirectoryId::MIGRATING);
         let node = ReplicaKey::new(member.id, directory);
@@ -89,13 +92,14 @@ impl QuorumMetaLog {
         };
         let cluster_id = identity.id().to_owned();
         let contacts = Contacts::new(config.timers.fetch);
-        let host = Host::new(member.clone(), identity, core, files, contacts);
+        let host = Host::new(member.clone(), identity, core, files, seen_file.clone(), contacts);
         let peers = config.network.open(QuorumServer(Rc::downgrade(&host)));
         let _first = host.peers.set(peers);
         let tasks = [
             reactor::spawn(Host::watch_time(Rc::downgrade(&host))),
             reactor::spawn(Host::write_queue(Rc::downgrade(&host))),
             reactor::spawn(Host::keep_address(Rc::downgrade(&host))),
+            reactor::spawn(seen_file.keep_synced()),
         ];
         let election = config.timers.election + config.timers.fetch;
         let log = QuorumMetaLog(Rc::new(Open {

@@ -17,11 +17,13 @@ mod encode;
 mod files;
 mod host;
 mod identity;
+mod kept;
 mod local_network;
 mod log;
 mod network;
 mod own_address;
 mod pending;
+mod seen_file;
 mod survivor;
 mod voters_record;
 
@@ -34,6 +36,7 @@ pub use identity::{Offer, derived_cluster_id};
 pub use local_network::{Cut, LocalNetwork};
 pub use log::{QuorumConfig, QuorumMetaLog};
 pub use network::{ChangeOutcome, QuorumNetwork, QuorumPeers, QuorumServer};
+pub use seen_file::SEEN_FILE;
 pub use survivor::{Survivor, SurvivorError};
 pub(super) use voters_record::decode as decode_voters;
 

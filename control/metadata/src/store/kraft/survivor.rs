@@ -10,7 +10,9 @@ use uuid::Uuid;
 use super::files::Files;
 use super::{election_state, encode};
 use crate::image::{ApplyError, ClusterImage, PartitionImage, TransactionAssembler, TransactionError};
-use crate::quorum::{ControlRecord, ElectionState, Entry, ReplicaKey, Voter, VoterSet, dynamic_voters};
+use crate::quorum::{
+    ControlRecord, ElectionState, Entry, REBUILD_EPOCH_GAP, ReplicaKey, Voter, VoterSet, dynamic_voters,
+};
 use crate::record::{AbortTransactionRecord, PartitionChangeRecord, Record};
 use crate::store::batch;
 use crate::store::embedded::LOG_DIR;
@@ -19,11 +21,6 @@ use crate::store::plan::{Plan, RecordTooLarge};
 
 /// Bytes of log per read.
 const READ_BYTES: usize = 4 << 20;
-/// Gap between the last epoch that the survivor knows and the epoch of its new records. The lost voters may
-/// have elected leaders without it, and a live replica may have their records. With the same epochs at the
-/// same offsets, that replica would take them for the survivor's records and keep them. The gap covers one
-/// election per second for eleven days, and allows two thousand rebuilds.
-const EPOCHS_LEFT_OUT: i32 = 1_000_000;
 
 /// Why the quorum cannot be rebuilt from this directory.
 #[derive(Debug, thiserror::Error)]
@@ -95,7 +92,7 @@ impl Survivor {
     /// alone, and the others follow it. Removes brokers with `lost` disks from every ISR. The change is
     /// durable when this returns; if interrupted, it can be repeated.
     pub fn rebuild(self, own: Voter, lost: &BTreeSet<BrokerId>) -> Result<(), SurvivorError> {
-        let epoch = ControllerEpoch(self.epoch.0.saturating_add(EPOCHS_LEFT_OUT));
+        let epoch = ControllerEpoch(self.epoch.0.saturating_add(REBUILD_EPOCH_GAP));
         let key: ReplicaKey = own.key;
         let now = Timestamp(reactor::wall_ms());
         let mut batches = Vec::new();
@@ -135,7 +132,7 @@ impl Survivor {
         let id = own.key.id;
         let voters = VoterSet::new([own]);
         let log_id = match self.end_offset {
-            Offset::ZERO => Some(voters.new_log_id()),
+            Offset::ZERO => Some(voters.new_log_id(reactor::random_u64())),
             _ => self.voters.as_ref().and_then(VoterSet::log_id),
         };
         let mut records = vec![ControlRecord::LeaderChange {

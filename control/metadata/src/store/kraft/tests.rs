@@ -18,6 +18,7 @@ use config::Endpoint;
 
 mod formatted;
 mod full_disk;
+mod history;
 mod moves;
 mod rebuild;
 
@@ -56,10 +57,14 @@ impl Cluster {
     }
 
     fn open(&self, id: u16) -> QuorumMetaLog {
+        self.open_with(id, false)
+    }
+
+    fn open_with(&self, id: u16, has_records: bool) -> QuorumMetaLog {
         let config = QuorumConfig {
             dir: self.dir(id).to_owned(),
             voters: self.voters.clone(),
-            has_records: false,
+            has_records,
             timers: timers(),
             network: Arc::new(LocalNetwork::at(9000 + id)),
         };
@@ -100,6 +105,15 @@ fn records(log: &QuorumMetaLog) -> Vec<Record> {
         found.extend(batches.into_iter().flat_map(|batch| batch.records));
     }
     found
+}
+
+/// The content of the log's files whose names contain `suffix`.
+fn kept_text(dir: &Path, suffix: &str) -> String {
+    let paths = std::fs::read_dir(dir.join(LOG_DIR)).expect("lists");
+    let paths = paths.map(|entry| entry.expect("lists").path());
+    let kept = paths.filter(|path| path.to_string_lossy().contains(suffix));
+    let bytes = Vec::from_iter(kept.flat_map(|path| std::fs::read(path).expect("reads")));
+    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 /// Finds the leader by asking each replica about itself.

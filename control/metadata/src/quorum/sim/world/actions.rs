@@ -199,7 +199,7 @@ impl World {
                 }
                 return self.install(id, snapshot);
             }
-            Action::AnswerChange { .. } => {}
+            Action::KeepLog | Action::AnswerChange { .. } => {}
             Action::Fault(what) => return Err(format!("node {id}: {what}")),
         }
         Ok(())
