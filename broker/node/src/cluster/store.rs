@@ -134,6 +134,7 @@ pub fn configured(
             network: Arc::new(WireNetwork {
                 meeting,
                 connector: connector.clone(),
+                bootstrap_servers: config.quorum_bootstrap.clone(),
             }),
         })),
         #[cfg(not(all(feature = "etcd", feature = "zookeeper")))]

@@ -6,7 +6,7 @@
 //! announcements name their receiver, and only the leader of an epoch answers a Fetch with records.
 
 use config::Endpoint;
-use types::BrokerId;
+use types::{BrokerId, Offset};
 
 use super::core::Core;
 use super::message::{Refusal, Request, Response};
@@ -68,9 +68,29 @@ impl Core {
         self.log.voters.initial()
     }
 
+    /// A bootstrap server has named these voters. They are only asked for the leader, and count for nothing else.
+    pub fn suggest_voters(&mut self, voters: VoterSet) {
+        self.suggested = voters;
+    }
+
+    /// Whether the node has no part in the quorum that this replica's log describes. The log is out of date if the voters were replaced
+    /// while this replica was away.
+    pub(super) fn is_outsider(&self, id: BrokerId) -> bool {
+        self.log.end() > Offset::ZERO && self.voters().get(id).is_none() && self.leader != Some(id)
+    }
+
+    /// The outsiders that the configuration or a bootstrap server names as voters.
+    pub(super) fn named_outsiders(&self) -> Vec<BrokerId> {
+        let named = self.configured_voters().ids().chain(self.suggested.ids());
+        named
+            .filter(|id| *id != self.node.id && self.is_outsider(*id))
+            .collect()
+    }
+
     fn known_endpoints(&self, id: BrokerId) -> Vec<Endpoint> {
         let announced = self.leader_endpoint.as_ref().filter(|_| self.leader == Some(id));
-        let listed = [self.voters(), self.configured_voters()].map(|voters| Some(&voters.get(id)?.endpoint));
+        let listed = [self.voters(), self.configured_voters(), &self.suggested]
+            .map(|voters| Some(&voters.get(id)?.endpoint));
         let mut known = Vec::new();
         for endpoint in announced.into_iter().chain(listed.into_iter().flatten()) {
             if !known.contains(endpoint) {

@@ -69,6 +69,8 @@ pub struct Core {
     pub(super) leader: Option<BrokerId>,
     pub(super) leader_endpoint: Option<Endpoint>,
     pub(super) reached: BTreeMap<BrokerId, Reached>,
+    /// See [`Core::suggest_voters`].
+    pub(super) suggested: VoterSet,
     pub(super) log: LogView,
     pub(super) high_watermark: Offset,
     pub(super) seen: Option<Seen>,
@@ -108,6 +110,7 @@ impl Core {
             leader: None,
             leader_endpoint: None,
             reached: BTreeMap::new(),
+            suggested: VoterSet::default(),
             high_watermark: log.snapshot().map_or(Offset::ZERO, |id| id.end_offset),
             log,
             seen: None,
@@ -215,6 +218,12 @@ impl Core {
             (Request::Vote(request), Response::Vote(response)) => {
                 if !self.adopt(now, &view) {
                     self.vote_answered(now, from, request, &response);
+                }
+            }
+            (Request::Fetch(_), Response::Fetch(_)) if self.is_outsider(from) => {
+                // The node may have joined another cluster since. That must neither stop this replica nor change its epoch.
+                if view.leader.is_some() && !self.is_other_log(&view) {
+                    self.adopt(now, &view);
                 }
             }
             (Request::Fetch(request), Response::Fetch(response)) => {

@@ -213,6 +213,7 @@ impl Core {
     pub(super) fn campaign_lost(&mut self, now: Instant) {
         match (&self.role, self.leader) {
             (Role::Prospective(_), Some(leader)) => {
+                self.ask_outsider();
                 let endpoint = self.leader_endpoint.clone();
                 self.follow(now, self.epoch, leader, endpoint);
             }

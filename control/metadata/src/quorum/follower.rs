@@ -154,8 +154,21 @@ impl Core {
             self.found_if_agreed(now);
             return;
         }
-        let lot = self.chance.below(others.len() as u64) as usize;
-        if let Some(to) = others.get(lot) {
+        self.ask_any(&others);
+        self.ask_outsider();
+    }
+
+    /// The voters of this replica's log may all have been replaced.
+    pub(super) fn ask_outsider(&mut self) {
+        let outsiders = self.named_outsiders();
+        if !outsiders.is_empty() && self.log.pending_write().is_none() {
+            self.ask_any(&outsiders);
+        }
+    }
+
+    fn ask_any(&mut self, nodes: &[BrokerId]) {
+        let lot = self.chance.below(nodes.len() as u64) as usize;
+        if let Some(to) = nodes.get(lot) {
             let request = Request::Fetch(self.fetch_request());
             self.actions.push(Action::Ask { to: *to, request });
         }

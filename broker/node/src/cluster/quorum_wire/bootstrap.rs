@@ -9,6 +9,8 @@
 //! | the metadata log of this node names voters, or `kafka-storage format` has | those |
 //! | a server knows voters | that server's |
 //! | all servers search, too, and this node is one of them | the servers |
+//!
+//! The voters may be replaced later. So a replica without a leader keeps asking the servers ([`suggest_voters`]).
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -24,7 +26,7 @@ use futures_util::future::{Either, LocalBoxFuture, select};
 use kafka_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse};
 use kafka_protocol::protocol::Request;
 use metadata::service::{ControlMetrics, RemoteCalls};
-use metadata::store::kraft::{Offer, stored_voters};
+use metadata::store::kraft::{Offer, QuorumServer, stored_voters};
 use types::ErrorCode;
 
 use super::apis::Asked;
@@ -35,6 +37,8 @@ use crate::cluster::control_channel::{self, ControllerApis, Protection};
 
 const WAIT: &str = "controller.quorum.bootstrap.servers";
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
+/// Longer than an election, so that a healthy cluster is seldom asked.
+const SUGGESTION_PAUSE: Duration = Duration::from_secs(1);
 
 type Voters = Vec<(i32, Endpoint)>;
 
@@ -102,6 +106,22 @@ async fn search(
             Vec::from_iter(told).join("; ")
         ));
         reactor::sleep(RETRY_PAUSE).await;
+    }
+}
+
+/// While the replica has no leader, gives it the voters of a server that has one. Runs until the replica is closed.
+pub(super) async fn suggest_voters(replica: QuorumServer, servers: Vec<Endpoint>, connector: Connector) {
+    while let Some(seeks_leader) = replica.seeks_leader() {
+        if seeks_leader {
+            let asked = servers
+                .iter()
+                .map(async |server| match ask(server, None, &connector).await {
+                    Answer::Knows(offer) if offer.leader.is_some() => replica.suggest(&offer),
+                    Answer::Knows(_) | Answer::Searches(_) | Answer::None(_) => {}
+                });
+            reactor::join_all(asked).await;
+        }
+        reactor::sleep(SUGGESTION_PAUSE).await;
     }
 }
 

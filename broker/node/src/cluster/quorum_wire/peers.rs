@@ -14,7 +14,7 @@ use net::client::ClientError;
 use reactor::Instant;
 
 use super::voter_changes::{CHANGE_TIMEOUT, update};
-use super::{Meeting, Replica, asks, describe, responses};
+use super::{Meeting, Replica, asks, bootstrap, describe, responses};
 use crate::cluster::connection_pool::{ConnectionPool, Purpose, ask_voter};
 use crate::cluster::connector::Connector;
 
@@ -26,11 +26,17 @@ const WARN_EVERY: Duration = Duration::from_secs(10);
 pub struct WireNetwork {
     pub meeting: Meeting,
     pub connector: Connector,
+    /// `controller.quorum.bootstrap.servers`
+    pub bootstrap_servers: Vec<Endpoint>,
 }
 
 impl QuorumNetwork for WireNetwork {
     fn open(&self, server: QuorumServer) -> Rc<dyn QuorumPeers> {
         let peers = WirePeers::new(Some(server.clone()), &self.connector);
+        if !self.bootstrap_servers.is_empty() {
+            let (servers, connector) = (self.bootstrap_servers.clone(), self.connector.clone());
+            reactor::spawn(bootstrap::suggest_voters(server.clone(), servers, connector)).detach();
+        }
         self.meeting.attach(Replica {
             server,
             connector: self.connector.clone(),

@@ -220,6 +220,7 @@ fn a_quorum_describes_itself() {
         timers: Timers::default(),
         network: Arc::new(WireNetwork {
             meeting,
+            bootstrap_servers: Vec::new(),
             connector: Default::default(),
         }),
     };

@@ -9,7 +9,9 @@ use futures_util::future::LocalBoxFuture;
 use super::contacts::Leaderless;
 use super::host::Host;
 use super::identity::Offer;
-use crate::quorum::{ChangeError, Description, NoAnswer, Request, Response, Voter, VoterChange};
+use crate::quorum::{
+    ChangeError, Description, NoAnswer, ReplicaKey, Request, Response, Voter, VoterChange, VoterSet,
+};
 use crate::store::meta_log::Leadership;
 use config::Endpoint;
 use types::BrokerId;
@@ -88,6 +90,28 @@ impl QuorumServer {
             let leader = host.core.borrow().leader();
             host.identity.borrow_mut().consider(from, offer, leader)
         })
+    }
+
+    /// Whether this replica knows no leader that answers. `None` once the log is closed.
+    pub fn seeks_leader(&self) -> Option<bool> {
+        let host = self.0.upgrade().filter(|host| host.fault.borrow().is_none())?;
+        Some(host.obstacle().is_some() && !host.core.borrow().is_leader())
+    }
+
+    /// Takes the offer of a bootstrap server: its voters may know the leader.
+    pub fn suggest(&self, offer: &Offer) {
+        let Some(host) = self
+            .0
+            .upgrade()
+            .filter(|host| host.identity.borrow().id() == offer.id)
+        else {
+            return;
+        };
+        let voters = offer.voters.iter().map(|(id, endpoint)| Voter {
+            key: ReplicaKey::of(*id),
+            endpoint: endpoint.clone(),
+        });
+        host.core.borrow_mut().suggest_voters(VoterSet::new(voters));
     }
 
     /// Changes the voters if this replica leads; otherwise [`ChangeError::NotLeader`].
