@@ -80,6 +80,10 @@ def roles(node):
     return {row["node"]: row["role"] for row in rows}
 
 
+def in_sync(node):
+    return command([RINGLOG, "probe", "in-sync", "--admin", f"127.0.0.1:{node.admin_port}"], check=False)
+
+
 def strays(node):
     return list(Path(node.data_dir).glob("*-stray"))
 
@@ -151,15 +155,18 @@ def new_disks(t):
             command([RINGLOG, *made, "--bootstrap", others[0].bootstrap])
             survivor.start()
 
-        with t.case("a voter with a new disk is removed and added again"):
+        with t.case("a voter with a new disk is not in sync until it is removed and added again"):
             lost = others[0]
             lost.kill()
             lost.empty_disk()
             lost.start()
             wait_until(lambda: roles(survivor)[lost.id] == "observer", "the voter to follow")
+            code, _, err = in_sync(lost)
+            assert code == 1 and "it has no vote" in err, err
             vote(cluster, "remove-voter", lost.id)
             vote(cluster, "add-voter", f"{lost.id}@{lost.host}:{cluster.quorum_ports[lost.id]}")
             assert sorted(roles(survivor).values()) == ["leader", "voter", "voter"], roles(survivor)
+            wait_until(lambda: in_sync(lost)[0] == 0, "the voter to be in sync")
     finally:
         cluster.remove()
 

@@ -1,4 +1,4 @@
-//! Whether this broker's replicas have caught up, so that a rolling restart may stop the next broker: the content of
+//! Whether this node's replicas have caught up and its vote counts, so that a rolling restart may stop the next node: the content of
 //! `/in-sync`.
 //!
 //! The text has numbers, but no names of topics, because probes may be open to everybody.
@@ -6,6 +6,7 @@
 use std::rc::Rc;
 
 use metadata::image::PartitionImage;
+use metadata::service::ControlMetrics;
 use shard::{Shard, ShardGone, ShardId};
 use types::BrokerId;
 
@@ -29,11 +30,28 @@ pub async fn check(life: &Life) -> Result<Readiness, ShardGone> {
             text: "the metadata does not show this broker as active\n".to_owned(),
         });
     }
+    if let Some(text) = missing_vote(life.control()) {
+        return Ok(Readiness {
+            is_ready: false,
+            text,
+        });
+    }
     let partitions = image.partitions_of(own).map(|(_, _, partition)| &**partition);
     let mut verdict = judge(own, partitions);
     // The remarks of `/ready` explain replicas that never catch up: a failed directory, or a metadata log without writes.
     verdict.text.extend(readiness.text.split_inclusive('\n').skip(1));
     Ok(verdict)
+}
+
+/// Why the quorum cannot count on this voter. Stopping another one would then cost it the majority.
+fn missing_vote(control: &ControlMetrics) -> Option<String> {
+    if control.has_lost_vote() {
+        let text = "this voter's disk is new, so it has no vote: run `ringlog cluster remove-voter` and `add-voter`\n";
+        return Some(text.to_owned());
+    }
+    let text =
+        "this voter does not answer at its address in the metadata log: see `ringlog cluster health`\n";
+    control.wrong_address().map(|_| text.to_owned())
 }
 
 /// Two kinds of replicas are outside their ISR whether or not this broker has restarted, perhaps for days. They are

@@ -419,6 +419,11 @@ impl Core {
         self.voters().contains(&self.node)
     }
 
+    /// Whether the voters have this node's id, but count an earlier disk of it.
+    pub fn has_lost_vote(&self) -> bool {
+        self.voters().get(self.node.id).is_some() && (self.is_newcomer || !self.is_voter())
+    }
+
     /// Whether it takes part in elections. That includes a leader that removed itself and died before a
     /// majority of the others had the record: they cannot elect a leader without its log. Before the first
     /// epoch, a replica must know the founders to lead.

@@ -32,6 +32,7 @@ pub struct ControlMetrics {
     store: Mutex<&'static str>,
     start_wait: Mutex<Option<String>>,
     wrong_address: Mutex<Option<Endpoint>>,
+    has_lost_vote: Mutex<bool>,
     /// The dedicated controllers, and the broker that stands in for them.
     dedicated: Mutex<(Vec<BrokerId>, Option<BrokerId>)>,
 }
@@ -52,6 +53,7 @@ impl Default for ControlMetrics {
             store: Mutex::default(),
             start_wait: Mutex::default(),
             wrong_address: Mutex::default(),
+            has_lost_vote: Mutex::default(),
             dedicated: Mutex::default(),
         }
     }
@@ -169,6 +171,15 @@ impl ControlMetrics {
     /// This broker's address as a voter in the metadata log, if it does not answer there.
     pub fn wrong_address(&self) -> Option<Endpoint> {
         lock(&self.wrong_address).clone()
+    }
+
+    /// Whether this node is a voter whose vote does not count, because its disk is new.
+    pub fn has_lost_vote(&self) -> bool {
+        *lock(&self.has_lost_vote)
+    }
+
+    pub(super) fn set_lost_vote(&self, has_lost_vote: bool) {
+        *lock(&self.has_lost_vote) = has_lost_vote;
     }
 
     pub(super) fn set_wrong_address(&self, address: Option<Endpoint>) {

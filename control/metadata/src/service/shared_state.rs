@@ -115,6 +115,8 @@ impl SharedState {
 
     pub(super) fn set_image(&self, image: Arc<ClusterImage>) {
         self.metrics().follow_roles(&image);
+        // A node is ready through an image, perhaps before the next look of `StoreWatch`.
+        self.metrics().set_lost_vote(self.log().has_lost_vote());
         *self.image.borrow_mut() = image;
         self.changed.notify_waiters();
     }

@@ -78,6 +78,7 @@ impl StoreWatch {
             self.endpoints = state.relocation.store().endpoints();
             self.metrics.set_voters(state.log().voters_answering());
             self.metrics.set_voter_ids(state.log().voters());
+            self.metrics.set_lost_vote(state.log().has_lost_vote());
             self.metrics.set_wrong_address(state.log().wrong_address());
             self.update(state.log().obstacle().as_deref()).await;
             reactor::sleep(CHECK_INTERVAL).await;

@@ -487,6 +487,11 @@ impl MetaLog {
         }
     }
 
+    /// Whether this member is a voter whose vote does not count, because its disk is new.
+    pub fn has_lost_vote(&self) -> bool {
+        matches!(self, MetaLog::Quorum(log) if log.has_lost_vote())
+    }
+
     /// This member's address as a voter, if it does not answer there.
     pub fn wrong_address(&self) -> Option<Endpoint> {
         match self {

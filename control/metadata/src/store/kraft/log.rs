@@ -169,6 +169,11 @@ impl QuorumMetaLog {
         self.host().wrong_address()
     }
 
+    /// See [`Core::has_lost_vote`].
+    pub fn has_lost_vote(&self) -> bool {
+        self.host().core.borrow().has_lost_vote()
+    }
+
     /// See [`crate::store::MetaLog::majority_silence`].
     pub fn majority_silence(&self) -> Duration {
         let now = reactor::now();
