@@ -8,6 +8,7 @@ use engine::log::file_name::PARTITION_METADATA;
 use metadata::controller::RINGLOG_FEATURE;
 use metadata::image::{BrokerImage, ClusterImage};
 use metadata::store::embedded::LOG_DIR;
+use reactor::disk::DirEntry;
 use types::BrokerId;
 
 use super::checkpoints::ids_by_topic;
@@ -92,24 +93,7 @@ pub(super) enum Metadata {
 /// otherwise: the directory gets a new identity and an empty metadata log. No topic owns the partitions, and
 /// all are renamed as strays.
 pub(super) fn check_complete(path: &Path, metadata: Metadata) -> Result<(), DirectoryError> {
-    let list = |path: &Path| match reactor::disk::read_dir(path) {
-        Ok(entries) => Ok(entries),
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Vec::new()),
-        Err(source) => Err(DirectoryError::List {
-            path: path.to_owned(),
-            source,
-        }),
-    };
-    let is_partition = |name: &str| {
-        name != LOG_DIR
-            && matches!(DirName::parse(name), DirName::Partition(_))
-            && reactor::disk::exists(&path.join(name).join(PARTITION_METADATA))
-    };
-    let entries = list(path)?;
-    let Some(partition) = entries
-        .into_iter()
-        .find(|entry| entry.is_dir && is_partition(&entry.name))
-    else {
+    let Some(partition) = any_partition(path)? else {
         return Ok(());
     };
     let has_metadata = metadata == Metadata::Elsewhere
@@ -118,16 +102,65 @@ pub(super) fn check_complete(path: &Path, metadata: Metadata) -> Result<(), Dire
             .any(|entry| entry.name.ends_with(".log") || entry.name.ends_with(".checkpoint"));
     let missing = match read_meta_properties(path)? {
         None => "meta.properties",
-        Some(_) if !has_metadata => {
-            "metadata log (__cluster_metadata-0; Kafka's metadata.log.dir says where it is)"
-        }
+        Some(_) if !has_metadata => MISSING_LOG,
         Some(_) => return Ok(()),
     };
     Err(DirectoryError::Incomplete {
         dir: path.to_owned(),
-        partition: partition.name,
+        partition,
         missing,
     })
+}
+
+/// Rejects partitions in any of `dirs`, if the embedded store would begin a new log in `first`. That is so with an empty segment, after
+/// `kafka-storage format`, and on a new first disk that has the same cluster id. A quorum's voter waits for the others instead.
+pub(super) fn check_no_founding<'a>(
+    first: &Path,
+    dirs: impl Iterator<Item = &'a Path>,
+) -> Result<(), DirectoryError> {
+    let log = first.join(LOG_DIR);
+    let has_history = |entry: &DirEntry| match entry.name.rsplit_once('.') {
+        Some((_, "log")) => !reactor::disk::stat(&log.join(&entry.name)).is_ok_and(|stat| stat.len == 0),
+        Some((id, "checkpoint")) => !id.starts_with("00000000000000000000-"),
+        _ => false,
+    };
+    if list(&log)?.iter().any(has_history) {
+        return Ok(());
+    }
+    for dir in dirs {
+        if let Some(partition) = any_partition(dir)? {
+            return Err(DirectoryError::Incomplete {
+                dir: dir.to_owned(),
+                partition,
+                missing: MISSING_LOG,
+            });
+        }
+    }
+    Ok(())
+}
+
+const MISSING_LOG: &str =
+    "metadata log (__cluster_metadata-0 in the first of log.dirs; Kafka's metadata.log.dir says where it is)";
+
+fn any_partition(dir: &Path) -> Result<Option<String>, DirectoryError> {
+    let is_partition = |entry: &DirEntry| {
+        entry.is_dir
+            && entry.name != LOG_DIR
+            && matches!(DirName::parse(&entry.name), DirName::Partition(_))
+            && reactor::disk::exists(&dir.join(&entry.name).join(PARTITION_METADATA))
+    };
+    Ok(list(dir)?.into_iter().find(is_partition).map(|entry| entry.name))
+}
+
+fn list(path: &Path) -> Result<Vec<DirEntry>, DirectoryError> {
+    match reactor::disk::read_dir(path) {
+        Ok(entries) => Ok(entries),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Vec::new()),
+        Err(source) => Err(DirectoryError::List {
+            path: path.to_owned(),
+            source,
+        }),
+    }
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use metadata::store::embedded::LOG_DIR;
 use types::{BrokerId, DirectoryId, TopicPartition, UuidText};
 use uuid::Uuid;
 
-use super::adoption::{Metadata, check_complete, check_metadata_closed};
+use super::adoption::{Metadata, check_complete, check_metadata_closed, check_no_founding};
 use super::directories::Directories;
 use super::error::DirectoryError;
 use super::first_release;
@@ -91,6 +91,13 @@ impl Locked {
                 }
             };
             locked.dirs.push((path, attempt));
+        }
+        if store == store_mark::EMBEDDED {
+            let open = locked
+                .dirs
+                .iter()
+                .filter(|(_, attempt)| matches!(attempt, Attempt::Open(..)));
+            check_no_founding(locked.first(), open.map(|(path, _)| path.as_path()))?;
         }
         if let Some(dir) = &config.journal.dir {
             locked
@@ -471,6 +478,32 @@ mod tests {
             assert!(started.is_ok());
         })
         .unwrap();
+    }
+
+    /// Breaks in production: a single broker whose first disk was replaced or formatted again renames all partitions as strays.
+    #[test]
+    fn partitions_of_any_directory_prevent_a_new_log() {
+        let temp = tempfile::tempdir().unwrap();
+        let [first, second] = ["first", "second"].map(|name| temp.path().join(name));
+        let mut settings = config::Settings::default();
+        let dirs = format!("log.dirs={},{}", first.display(), second.display());
+        settings.add_pair(&dirs).unwrap();
+        let (config, _) = BrokerConfig::from_settings(settings).unwrap();
+        let open = || Locked::open(&config, store_mark::EMBEDDED).map(drop);
+        std::fs::create_dir_all(second.join("t-0")).unwrap();
+        open().unwrap();
+        std::fs::write(second.join("t-0/partition.metadata"), "version: 0\n").unwrap();
+        let log = first.join(LOG_DIR);
+        std::fs::create_dir(&log).unwrap();
+        for (name, content) in [
+            ("00000000000000000000-0000000000.checkpoint", "formatted"),
+            ("00000000000000000000.log", ""),
+        ] {
+            std::fs::write(log.join(name), content).unwrap();
+            assert!(matches!(open(), Err(DirectoryError::Incomplete { .. })), "{name}");
+        }
+        std::fs::write(log.join("00000000000000000000.log"), "records").unwrap();
+        open().unwrap();
     }
 
     /// Breaks in production: one voter in 64 cannot be removed, because Kafka's tool takes its directory id
