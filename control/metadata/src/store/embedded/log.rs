@@ -11,7 +11,6 @@ use types::{BrokerId, ControllerEpoch, Offset, Timestamp};
 
 use super::recover::{self, Before, Recovered, Repairs};
 use super::reserve;
-use super::secrecy;
 use super::segment::Segment;
 use super::snapshot;
 use crate::image::ClusterImage;
@@ -329,7 +328,7 @@ impl EmbeddedMetaLog {
         let quorum = self.0.state.borrow().quorum.clone();
         let written = reactor::background(move || {
             let bytes = snapshot::encode(id, now, &quorum, &image.to_records())?;
-            secrecy::write_atomic(&target, &bytes).map_err(|source| SnapshotError::Io {
+            snapshot::write(&target, id, &bytes).map_err(|source| SnapshotError::Io {
                 operation: "write",
                 path: target,
                 source,

@@ -1,10 +1,12 @@
 //! Snapshot files, in Kafka's format (KIP-630).
 
+use std::io;
 use std::path::{Path, PathBuf};
 
 use engine::batch::Batches;
 use types::{ControllerEpoch, Offset, Timestamp};
 
+use super::secrecy;
 use super::segment::parse_digits;
 use crate::record::Record;
 use crate::store::batch::{self, Content, Control};
@@ -45,6 +47,18 @@ pub(in crate::store) async fn remove_superseded(paths: Vec<PathBuf>) -> Result<(
         })
     };
     reactor::background(move || paths.into_iter().try_for_each(remove)).await
+}
+
+/// Stores a snapshot, and reads it back whole, because the files that it replaces go next. One that fails does not stay: a start would
+/// prefer it.
+pub(in crate::store) fn write(path: &Path, id: SnapshotId, bytes: &[u8]) -> io::Result<()> {
+    secrecy::write_atomic(path, bytes)?;
+    let read_back = reactor::disk::read(path)
+        .and_then(|stored| decode(id, path, &stored).map(drop).map_err(io::Error::other));
+    if read_back.is_err() {
+        reactor::disk::remove_file(path)?;
+    }
+    read_back
 }
 
 /// Encodes a snapshot file.
@@ -119,5 +133,21 @@ pub(in crate::store) fn decode(
         Ok((Snapshot { id, records }, quorum))
     } else {
         Err(missing("footer"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: the log is deleted for a snapshot that no start can read.
+    #[test]
+    fn an_unreadable_snapshot_does_not_stay() {
+        let dir = tempfile::tempdir().unwrap();
+        let id = SnapshotId::default();
+        let path = dir.path().join(file_name(id));
+        let bytes = encode(id, Timestamp(0), &Quorum::default(), &[]).unwrap();
+        assert!(write(&path, id, &bytes[..bytes.len() - 1]).is_err() && !path.exists());
+        assert!(write(&path, id, &bytes).is_ok() && path.exists());
     }
 }

@@ -13,7 +13,6 @@ use crate::quorum::{StartingLog, VoterSet};
 use crate::store::batch::LogBatch;
 use crate::store::embedded::recover::{self, Before, Recovered};
 use crate::store::embedded::reserve;
-use crate::store::embedded::secrecy;
 use crate::store::embedded::segment::Segment;
 use crate::store::embedded::snapshot;
 use crate::store::error::{AppendError, DecodeBatchError, LogFault, OpenError, ReadError};
@@ -259,7 +258,7 @@ impl Files {
             })
         })?;
         let fault = |error: io::Error| InstallError::Fault(LogFault::new("installation", &path, &error));
-        let written = self.write_beside(|| secrecy::write_atomic(&path, bytes));
+        let written = self.write_beside(|| snapshot::write(&path, id, bytes));
         written.map_err(|error| match is_disk_failure(&error) {
             false => InstallError::NoSpace,
             true => fault(error),
@@ -318,7 +317,7 @@ pub(super) enum InstallError {
 /// Encodes the file that names the founders. It is Kafka's: an empty snapshot with the voters and their
 /// directories, as `kafka-storage format --initial-controllers` writes it. Keeps the features and credentials
 /// that Kafka's tool has stored in it; the first controller appends them to the log.
-pub(super) fn encode_founders(dir: &Path, voters: &VoterSet) -> Result<(PathBuf, Vec<u8>), AppendError> {
+pub fn encode_founders(dir: &Path, voters: &VoterSet) -> Result<(PathBuf, Vec<u8>), AppendError> {
     let id = SnapshotId::default();
     let path = dir.join(snapshot::file_name(id));
     let formatted = match disk::exists(&path) {

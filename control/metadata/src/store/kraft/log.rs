@@ -22,7 +22,7 @@ use crate::quorum::{Core, CoreConfig, Event, ReplicaKey, Timers, VoterSet};
 use crate::record::Record;
 use crate::store::batch::LogBatch;
 use crate::store::embedded::reserve::HANDOVER_BYTES;
-use crate::store::embedded::{LOG_DIR, recover, secrecy, snapshot};
+use crate::store::embedded::{LOG_DIR, recover, snapshot};
 use crate::store::error::{AppendError, LogFault, OpenError, ReadError, SnapshotError};
 use crate::store::meta_log::{Appended, LeadError, Leadership, Member, Snapshot, SnapshotId};
 
@@ -351,7 +351,7 @@ impl QuorumMetaLog {
         let target = path.clone();
         let written = reactor::background(move || {
             let bytes = files::encode_snapshot(id, voters.as_ref(), &image.to_records())?;
-            secrecy::write_atomic(&target, &bytes).map_err(|source| SnapshotError::Io {
+            snapshot::write(&target, id, &bytes).map_err(|source| SnapshotError::Io {
                 operation: "write",
                 path: target,
                 source,

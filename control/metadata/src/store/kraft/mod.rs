@@ -31,7 +31,7 @@ pub use contacts::{Leaderless, SilentVoter, told as told_silent};
 pub use election_state::{encode as encode_election_state, parse as parse_election_state};
 pub use encode::decode as decode_entries;
 pub(super) use encode::quorum as quorum_of;
-pub use files::stored_voters;
+pub use files::{encode_founders, stored_voters};
 pub use identity::{Offer, derived_cluster_id};
 pub use local_network::{Cut, LocalNetwork};
 pub use log::{QuorumConfig, QuorumMetaLog};
