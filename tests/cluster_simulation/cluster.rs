@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
-use config::{BrokerConfig, Settings};
+use config::{BrokerConfig, DirectoryUse, Settings};
 use metadata::store::StoreConfig;
 use metadata::store::kv::memory::MemoryCluster;
 use metadata::store::shared::SharedConfig;
@@ -287,15 +287,27 @@ impl Cluster {
             format!("min.insync.replicas={}", self.plan.min_insync),
             format!("replica.lag.time.max.ms={}", self.plan.lag_max.as_millis()),
             format!("replica.fetch.wait.max.ms={}", self.plan.fetch_wait.as_millis()),
-            format!("ringlog.store={}", self.store_url(self.plan.store, 3)),
         ];
+        let mut own = self.properties.get(&index).into_iter().flatten();
+        let has_servers = own.any(|pair| pair.starts_with("controller.quorum.bootstrap.servers="));
+        let store = (!has_servers).then(|| format!("ringlog.store={}", self.store_url(self.plan.store, 3)));
         let others = self.plan.properties.iter().map(|pair| (*pair).to_owned());
         let rack = self.rack(index).map(|rack| format!("broker.rack=rack-{rack}"));
         let own = self.properties.get(&index).into_iter().flatten().cloned();
-        for pair in pairs.into_iter().chain(rack).chain(others).chain(own) {
+        for pair in pairs
+            .into_iter()
+            .chain(store)
+            .chain(rack)
+            .chain(others)
+            .chain(own)
+        {
             settings.add_pair(&pair).expect("a property");
         }
-        let (config, _) = BrokerConfig::from_settings(settings).expect("a configuration");
+        let configured = match has_servers {
+            true => BrokerConfig::for_directory(settings, &|_| DirectoryUse::Quorum),
+            false => BrokerConfig::from_settings(settings),
+        };
+        let (config, _) = configured.expect("a configuration");
         config
     }
 }

@@ -25,6 +25,10 @@ pub const EPOCHS_OF_RECORDS: &str = "the epoch checkpoint matches the records";
 pub const DEPOSED: &str = "a deposed controller writes nothing";
 /// After a move of the metadata, all brokers use the next store, and have every topic whose creation was acknowledged.
 pub const MOVED: &str = "the next store continues the metadata log";
+/// Whatever an operator does to the controllers, each broker keeps its partitions and the committed records of its metadata log.
+pub const LAST_METADATA: &str = "the last copy of the metadata is never given up";
+/// A cluster that was repaired by the manual has every topic whose creation a broker has acknowledged.
+pub const ONE_CONTROLLER: &str = "one controller takes writes";
 /// A broker that was suspended deposes no controller when it resumes.
 pub const STEADY: &str = "a resumed broker deposes no controller";
 /// An isolated broker serves reads no longer than its session, and never while the next leader serves.

@@ -10,6 +10,7 @@ mod balance;
 mod checkpoint;
 mod churn;
 mod cluster;
+mod controllers;
 mod costs;
 mod cut_off;
 mod damage;
@@ -67,7 +68,7 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 43] = [
+static SCENARIOS: [Entry; 44] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<predecessor::Predecessor>(),
@@ -98,6 +99,7 @@ static SCENARIOS: [Entry; 43] = [
     Entry::of::<schema_registry::Registry>(),
     Entry::of::<churn::Churn>(),
     Entry::of::<store_move::StoreMove>(),
+    Entry::of::<controllers::Controllers>(),
     Entry::of::<full_store::FullStore>(),
     Entry::of::<full_disk::FullDisk>(),
     Entry::of::<liveness::Liveness>(),

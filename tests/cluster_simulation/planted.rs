@@ -14,6 +14,7 @@ use tiered::planted as remote;
 
 use crate::balance::{Balance, MoveRate};
 use crate::checkpoint::Checkpoint;
+use crate::controllers::Controllers;
 use crate::damage::{Damage, DamagedOffsets, RepairRetry};
 use crate::faults::Faults;
 use crate::groups::Groups;
@@ -140,6 +141,13 @@ impl Hunt {
     }
 }
 
+fn of_controllers() -> Hunt {
+    let mut hunt = Hunt::of::<Controllers>(&[], &[]);
+    hunt.bugs
+        .extend(quorum::Bug::OF_CONTROLLERS.iter().copied().map(Planted::Quorum));
+    hunt
+}
+
 fn of_registry() -> Hunt {
     let mut hunt = Hunt::of::<Registry>(&[], &[]);
     let lists = [schemas::Bug::OF_REGISTRY, schemas::Bug::OF_COMPACTION].concat();
@@ -195,6 +203,7 @@ fn hunts() -> Vec<Hunt> {
     faults.bugs.extend(OF_QUORUM.iter().copied().map(Planted::Quorum));
     let searches = [
         faults,
+        of_controllers(),
         of_registry(),
         of_mirror(),
         of_balance(),
