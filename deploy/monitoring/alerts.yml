@@ -4,41 +4,55 @@
 groups:
 - name: ringlog
   rules:
+  # Dedicated controllers, which the rules about brokers leave out. After a day, only its alert still tells that a dead target is one.
+  - record: instance:ringlog_controller
+    expr: group by (job, instance) (last_over_time(ringlog_dedicated_controller[1d]) == 1 or ALERTS{alertname="RinglogControllerDown"})
   # Brokers that ran within the last day and report nothing now, unless all brokers of their cluster report: then they were
   # decommissioned. A fault that outlasts the process keeps its alert through the last value of such a broker.
   - record: instance:ringlog_silent
     expr: >-
       group by (job, instance) (last_over_time(ringlog_brokers[1d]))
       unless on (job, instance) ringlog_brokers
-      unless on (job) count by (job) (ringlog_brokers) >= max by (job) (ringlog_brokers)
+      unless on (job) count by (job) (ringlog_brokers unless on (job, instance) instance:ringlog_controller)
+      >= max by (job) (ringlog_brokers)
   # After a day, only the pending or firing alert still tells that a target is a broker.
   - alert: RinglogClusterDown
     expr: >-
       group by (job) (last_over_time(ringlog_build_info[1d]) or up and on (job) ALERTS{alertname="RinglogClusterDown"})
-      unless on (job) ringlog_ready == 1
+      unless on (job) (ringlog_ready == 1 unless on (job, instance) instance:ringlog_controller)
     for: 1m
     labels: {severity: critical}
     annotations:
       summary: "No broker of {{ $labels.job }} reports that it serves clients"
       runbook: docs/operate/runbooks.md#ringlogclusterdown
   - alert: RinglogBrokerDown
-    expr: up == 0 and on (job, instance) (last_over_time(ringlog_build_info[1d]) or ALERTS{alertname="RinglogBrokerDown"})
+    expr: >-
+      up == 0 and on (job, instance) (last_over_time(ringlog_build_info[1d]) or ALERTS{alertname="RinglogBrokerDown"})
+      unless on (job, instance) instance:ringlog_controller
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: "Prometheus cannot scrape the broker {{ $labels.instance }}"
       runbook: docs/operate/runbooks.md#ringlogbrokerdown
+  - alert: RinglogControllerDown
+    expr: (ringlog_ready or up) == 0 and on (job, instance) instance:ringlog_controller
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "The dedicated controller {{ $labels.instance }} is not ready, or Prometheus cannot scrape it"
+      runbook: docs/operate/runbooks.md#ringlogcontrollerdown
   - alert: RinglogBrokerNotMonitored
     expr: >-
       max by (job) (ringlog_brokers)
-      - count by (job) (up and on (job, instance) last_over_time(ringlog_build_info[1d])) > 0
+      - count by (job) (up and on (job, instance) last_over_time(ringlog_build_info[1d])
+      unless on (job, instance) instance:ringlog_controller) > 0
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: "Registered brokers of {{ $labels.job }} that Prometheus does not monitor: {{ $value }}"
       runbook: docs/operate/runbooks.md#ringlogbrokernotmonitored
   - alert: RinglogNotReady
-    expr: ringlog_ready == 0
+    expr: ringlog_ready == 0 unless on (job, instance) instance:ringlog_controller
     for: 2m
     labels: {severity: warning}
     annotations:

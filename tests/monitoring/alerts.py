@@ -14,6 +14,7 @@ ZERO, ONE, RISING = "0x30", "1x30", "0+1x30"
 FAULTS = {
     "RinglogClusterDown": {"ringlog_build_info": (ONE, ONE), "ringlog_ready": (ONE, ZERO)},
     "RinglogBrokerDown": {"up": (ONE, ZERO), "ringlog_build_info": (ONE, "1 stale")},
+    "RinglogControllerDown": {"up": (ONE, ZERO), "ringlog_dedicated_controller": (ONE, "1 stale")},
     "RinglogBrokerNotMonitored": {"up": (ONE, ONE), "ringlog_build_info": (ONE, ONE), "ringlog_brokers": (ONE, "2x30")},
     "RinglogNotReady": {"ringlog_ready": (ONE, ZERO)},
     "RinglogBrokerFenced": {"ringlog_brokers_fenced": (ZERO, ONE)},
@@ -111,6 +112,21 @@ def offline(t, folder):
         series = broker("a", 1, running(2, brokers=1) | {"up": "1x2 0x450"}) + broker("other", 1, {"up": "0x450"})
         simulate(series, [firing_at("30h", "a", {"RinglogClusterDown", "RinglogBrokerDown"}), firing_at("30h", "other", set())], "4m")
 
+    with t.case("dedicated controllers do not count as brokers: they hide no outage, and have an alert of their own"):
+        def controller(job, number, steps, up):
+            return broker(job, number, running(steps, brokers=2) | {
+                "up": up, "ringlog_dedicated_controller": f"1x{steps} stale", "ringlog_active_controller": f"{int(number == 11)}x{steps} stale"})
+
+        def live(job, number):
+            return broker(job, number, running(450, brokers=2) | {"up": "1x450"})
+
+        series = [one for job in ["outage", "unmonitored", "lost"] for one in controller(job, 11, 450, "1x450")]
+        series += [one for number in [1, 2] for one in broker("outage", number, running(2, brokers=2) | {"up": "1x2 0x450"})]
+        series += live("unmonitored", 1) + live("lost", 1) + live("lost", 2) + controller("lost", 12, 2, "1x2 0x450")
+        simulate(series, [firing_at("1h", "outage", {"RinglogClusterDown", "RinglogBrokerDown"}),
+                          firing_at("1h", "unmonitored", {"RinglogBrokerNotMonitored"}),
+                          *(firing_at(time, "lost", {"RinglogControllerDown"}) for time in ["1h", "30h"])], "4m")
+
 
 def broker(job, number, series):
     """promtool's input for one broker, from the values of each selector."""
@@ -154,7 +170,9 @@ def of_sound_cluster(t, prometheus):
             verdicts[name], comparisons = re.subn(r" (==|!=|<|>) ", r" \1 bool ", rule["query"])
             assert comparisons == 1, rule["query"]
         # Its comparison finds the brokers that are ready, and `unless` then drops their clusters.
-        verdicts["RinglogClusterDown"] = f"0 * ({rules['RinglogClusterDown']['query'].replace(' unless ', ' and ')})"
+        verdicts["RinglogClusterDown"] = f"0 * ({rules['RinglogClusterDown']['query'].replace(' unless ', ' and ', 1)})"
+        # This cluster has no dedicated controller.
+        verdicts["RinglogControllerDown"] = verdicts["RinglogControllerDown"].replace(" and ", " unless ")
         # It has a series only while there is an obstacle: see `of_stopped_broker`.
         del verdicts["RinglogBalancerBlocked"]
         prometheus.await_series(verdicts.values())

@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::Roles;
 use metadata::image::Impairment;
 use metadata::service::{ControlMetrics, DiskHealth, Session};
 use node::Node;
@@ -43,6 +44,7 @@ pub struct Life {
     stage: RefCell<Stage>,
     session: Arc<Session>,
     control: Arc<ControlMetrics>,
+    pub(super) roles: Roles,
     observer: OnceCell<Observer>,
 }
 
@@ -57,11 +59,12 @@ pub struct Readiness {
 }
 
 impl Life {
-    pub fn new(session: Arc<Session>, control: Arc<ControlMetrics>) -> Rc<Life> {
+    pub fn new(session: Arc<Session>, control: Arc<ControlMetrics>, roles: Roles) -> Rc<Life> {
         Rc::new(Life {
             stage: RefCell::new(Stage::Starting),
             session,
             control,
+            roles,
             observer: OnceCell::new(),
         })
     }

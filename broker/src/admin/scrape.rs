@@ -39,6 +39,12 @@ pub async fn scrape(life: &Life, format: Format) -> Result<String, ScrapeError> 
         &[],
         f64::from(u8::from(life.readiness().is_ready)),
     );
+    all.gauge(
+        "dedicated_controller",
+        "1 on a dedicated controller, 0 on a broker.",
+        &[],
+        f64::from(u8::from(life.roles == config::Roles::Controller)),
+    );
     cluster::control(life, &mut all);
     match life.running() {
         Some(running) => broker(&running, &mut all).await?,

@@ -201,7 +201,7 @@ async fn run_under<G>(
     let mut signal = pin!(reactor::shutdown_signal());
     let session = Arc::new(Session::default());
     let metrics = Arc::new(ControlMetrics::default());
-    let life = Life::new(session.clone(), metrics.clone());
+    let life = Life::new(session.clone(), metrics.clone(), config.roles);
     if let Some(manager) = manager {
         manager.follow(life.clone());
     }
