@@ -198,6 +198,23 @@ def from_variables(t):
             cluster.await_in_sync("orders")
             assert said(cluster, "cluster", "info")["cluster_id"] == KAFKA_CLUSTER_ID
         misconfigured(t, cluster, controllers)
+        follows_brokers(t, cluster, controllers)
+
+
+def follows_brokers(t, cluster, controllers):
+    with t.case("the controllers decide by settings that only the brokers' files have, and that is no difference"):
+        for node in cluster.nodes:
+            node.stop()
+            node.settings = node.settings | {"default.replication.factor": "3", "delete.topic.enable": "false"}
+            node.start()
+        await_healthy(cluster)
+        kafka_tool("org.apache.kafka.tools.TopicCommand", "--bootstrap-server", cluster.bootstrap, "--create", "--topic", "defaults")
+        assert len(said(cluster, "topic", "describe", "defaults")[0]["partitions"][0]["replicas"]) == 3
+        code, out, err = kafka_tool("org.apache.kafka.tools.TopicCommand", "--bootstrap-server", cluster.bootstrap, "--delete",
+                                    "--topic", "defaults", check=False)
+        assert code != 0 and "deletion is disabled" in out + err, out + err
+        assert said(cluster, "config", "diff") == []
+        assert [node.metrics()["ringlog_dedicated_controller{}"] for node in [cluster[1], controllers[0]]] == [0, 1]
 
 
 def misconfigured(t, cluster, controllers):
@@ -215,7 +232,7 @@ def misconfigured(t, cluster, controllers):
         node.start()
         wait_until(lambda: moved() == [f"{node.id} ({old_address})"], "the old address in the verdict")
         out = ringlog(cluster, "cluster", "health", check=False)[1]
-        assert f"delete.topic.enable is false on broker {node.id};" in out and "message.max.bytes" not in out, out
+        assert f"delete.topic.enable is false on controller {node.id};" in out and "message.max.bytes" not in out, out
 
     with t.case("with bootstrap servers, a controller writes the address of its listener into the log"):
         node.stop()

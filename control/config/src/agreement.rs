@@ -8,33 +8,25 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::broker::BrokerConfig;
+use super::controller::{self, Source};
 use super::layers::{Layers, Overrides};
 use super::property::Owner;
 use super::remote_store::REMOTE_URL;
 use super::table;
 use super::value::Value;
 
-/// Settings that must be equal on all brokers. If a setting has several names, such as `log.retention.hours`,
-/// the list has the name that can change at runtime.
+/// Settings that must be equal on all brokers, in addition to those that the controller reads. If a setting has several names, such as
+/// `log.retention.hours`, the lists have the name that can change at runtime.
 const MUST_AGREE: &[&str] = &[
     // access
-    "authorizer.class.name",
     "allow.everyone.if.no.acl.found",
     "super.users",
-    "delegation.token.secret.key",
     "ringlog.audit.topic.events",
     // durability
-    "min.insync.replicas",
-    "unclean.leader.election.enable",
     "ringlog.durability",
-    "broker.session.timeout.ms",
     // the lifetime of data
-    "log.cleanup.policy",
-    "log.retention.ms",
-    "log.retention.bytes",
     "log.cleaner.enable",
     "log.cleaner.delete.retention.ms",
-    "log.cleaner.min.compaction.lag.ms",
     "offsets.retention.minutes",
     "producer.id.expiration.ms",
     "transactional.id.expiration.ms",
@@ -45,41 +37,9 @@ const MUST_AGREE: &[&str] = &[
     "log.message.timestamp.before.max.ms",
     "log.message.timestamp.after.max.ms",
     "transaction.max.timeout.ms",
-    // the creation and deletion of topics
+    // the creation of topics
     "auto.create.topics.enable",
-    "delete.topic.enable",
-    "ringlog.delete.protection",
-    "num.partitions",
-    "default.replication.factor",
-    "offsets.topic.num.partitions",
-    "offsets.topic.replication.factor",
-    "transaction.state.log.num.partitions",
-    "transaction.state.log.replication.factor",
-    "transaction.state.log.min.isr",
-    "share.coordinator.state.topic.num.partitions",
-    "share.coordinator.state.topic.replication.factor",
-    "share.coordinator.state.topic.min.isr",
-    // services
-    "ringlog.balance",
-    REMOTE_URL,
 ];
-
-/// Whether the active controller acts on this one of [`MUST_AGREE`].
-fn concerns_controller(name: &str) -> bool {
-    const NAMES: &[&str] = &[
-        "authorizer.class.name",
-        "delegation.token.secret.key",
-        "min.insync.replicas",
-        "unclean.leader.election.enable",
-        "broker.session.timeout.ms",
-        "delete.topic.enable",
-        "ringlog.delete.protection",
-        "ringlog.balance",
-        REMOTE_URL,
-    ];
-    const ENDINGS: &[&str] = &["num.partitions", "replication.factor", "min.isr"];
-    NAMES.contains(&name) || ENDINGS.iter().any(|ending| name.ends_with(ending))
-}
 
 /// The result of comparing the live brokers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -100,33 +60,63 @@ pub struct SettingDifference {
 pub struct SettingValue {
     /// `None`: unset. A secret is only numbered.
     pub value: Option<String>,
+    /// The ids of all nodes with this value.
     pub brokers: Vec<i32>,
+    /// The dedicated controllers among `brokers`. Releases up to 0.6.0 send none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub controllers: Vec<i32>,
+}
+
+impl SettingValue {
+    pub fn brokers_without_controllers(&self) -> Vec<i32> {
+        let ids = self.brokers.iter().copied();
+        ids.filter(|id| !self.controllers.contains(id)).collect()
+    }
 }
 
 impl BrokerConfig {
-    /// The values from the start of this process. An unset one is empty. A dedicated controller has only those that it acts on.
-    /// `digest` replaces each secret.
+    /// The values from the start of this process. An unset one is empty. A dedicated controller has only those of its own values that
+    /// can have an effect. `digest` replaces each secret.
     pub fn settings_to_agree(&self, digest: &dyn Fn(&str) -> String) -> Overrides {
-        let (layers, none) = (Layers::started_with(self.settings().values()), Overrides::new());
-        let resolve = |owner, name| layers.resolve(owner, table::find(owner, name)?, &none);
-        let text = |name: &'static str| match name {
-            // The topic's property takes the hours and the minutes into account.
-            "log.retention.ms" => resolve(Owner::Topic, "retention.ms").map(|value| value.to_string()),
-            REMOTE_URL => {
-                resolve(Owner::Broker, name).map(|url| url.to_string().trim_end_matches('/').to_owned())
-            }
-            _ => resolve(Owner::Broker, name).map(|value| match value {
-                Value::Password(secret) if secret.is_empty() => secret,
-                Value::Password(secret) => digest(&secret),
-                value => comparable(name, value),
-            }),
+        let names = MUST_AGREE.iter().copied().chain(controller::relevant_names());
+        let pairs = names.map(|name| {
+            (
+                name.to_owned(),
+                registered(self.settings().values(), name, digest),
+            )
+        });
+        let has_effect = |(name, value): &(String, String)| match controller::source(name) {
+            Some(Source::Own) => true,
+            Some(Source::BrokersUnlessDefault) => *value != registered_default(name),
+            Some(Source::Brokers | Source::Irrelevant) | None => false,
         };
-        let pairs = MUST_AGREE
-            .iter()
-            .filter(|name| !self.is_dedicated_controller() || concerns_controller(name))
-            .map(|name| ((*name).to_owned(), text(name).unwrap_or_default()));
-        pairs.collect()
+        pairs
+            .filter(|pair| !self.is_dedicated_controller() || has_effect(pair))
+            .collect()
     }
+}
+
+/// The value that a broker with these start settings registers.
+fn registered(settings: &Overrides, name: &str, digest: &dyn Fn(&str) -> String) -> String {
+    let (layers, none) = (Layers::started_with(settings), Overrides::new());
+    let resolve = |owner, name| layers.resolve(owner, table::find(owner, name)?, &none);
+    let text = match name {
+        // The topic's property takes the hours and the minutes into account.
+        "log.retention.ms" => resolve(Owner::Topic, "retention.ms").map(|value| value.to_string()),
+        REMOTE_URL => {
+            resolve(Owner::Broker, name).map(|url| url.to_string().trim_end_matches('/').to_owned())
+        }
+        _ => resolve(Owner::Broker, name).map(|value| match value {
+            Value::Password(secret) if secret.is_empty() => secret,
+            Value::Password(secret) => digest(&secret),
+            value => comparable(name, value),
+        }),
+    };
+    text.unwrap_or_default()
+}
+
+pub(super) fn registered_default(name: &str) -> String {
+    registered(&Overrides::new(), name, &str::to_owned)
 }
 
 /// A value that was set at runtime, in the form of [`BrokerConfig::settings_to_agree`]. `None` if brokers ignore it.
@@ -135,10 +125,10 @@ pub fn comparable_override(name: &str, text: &str) -> Option<String> {
     Some(comparable(name, value))
 }
 
-/// The order of elements has no meaning in any of the settings.
+/// The order of elements has a meaning only for racks.
 fn comparable(name: &str, value: Value) -> String {
     let (mut elements, separator) = match value {
-        Value::List(elements) => (elements, ","),
+        Value::List(elements) if name != "ringlog.leader.racks" => (elements, ","),
         Value::Text(users) if name == "super.users" => {
             let users = users.split(';').map(str::trim).filter(|user| !user.is_empty());
             (users.map(str::to_owned).collect(), ";")
@@ -153,18 +143,27 @@ fn comparable(name: &str, value: Value) -> String {
 impl fmt::Display for SettingDifference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} is", self.setting)?;
-        for (index, SettingValue { value, brokers }) in self.values.iter().enumerate() {
+        for (index, one) in self.values.iter().enumerate() {
             let separator = if index == 0 { "" } else { ";" };
-            let noun = if brokers.len() == 1 { "broker" } else { "brokers" };
-            let ids = Vec::from_iter(brokers.iter().map(i32::to_string)).join(", ");
+            let nodes = [
+                listed("broker", &one.brokers_without_controllers()),
+                listed("controller", &one.controllers),
+            ];
+            let nodes = Vec::from_iter(nodes.into_iter().flatten()).join(" and ");
             write!(
                 f,
-                "{separator} {} on {noun} {ids}",
-                value.as_deref().unwrap_or("unset")
+                "{separator} {} on {nodes}",
+                one.value.as_deref().unwrap_or("unset")
             )?;
         }
         Ok(())
     }
+}
+
+fn listed(noun: &str, ids: &[i32]) -> Option<String> {
+    let plural = if ids.len() == 1 { "" } else { "s" };
+    let ids = Vec::from_iter(ids.iter().map(i32::to_string));
+    (!ids.is_empty()).then(|| format!("{noun}{plural} {}", ids.join(", ")))
 }
 
 #[cfg(test)]

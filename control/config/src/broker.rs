@@ -8,7 +8,7 @@ use super::authorization::{self, Authorization};
 use super::client_listeners::ClientListeners;
 use super::console::ConsoleSettings;
 use super::control_tls::{self, ControlTls};
-use super::delegation_tokens::DelegationTokenSettings;
+use super::controller::ControllerConfig;
 use super::inter_broker;
 use super::layers::Layers;
 use super::mirror_config::MirrorConfig;
@@ -62,7 +62,6 @@ pub struct BrokerConfig {
     pub cluster_secret_required: bool,
     /// A user for SCRAM that a new cluster begins with.
     pub first_user: Option<FirstUser>,
-    pub delegation_tokens: DelegationTokenSettings,
     pub io_backend: IoBackend,
     /// Whether a second process closes client connections while the broker is suspended.
     pub has_watchdog: bool,
@@ -72,10 +71,10 @@ pub struct BrokerConfig {
     pub topics: TopicDefaults,
     pub fetch: FetchLimits,
     pub cluster: ClusterTiming,
+    pub controller: ControllerConfig,
     pub quorum: QuorumTiming,
     pub groups: GroupLimits,
     pub offsets: OffsetsTopic,
-    pub share_state: ShareStateTopic,
     /// Largest push of a client's metrics. `None`: clients cannot push any.
     pub telemetry_max_bytes: Option<u32>,
     pub transactions: Transactions,
@@ -165,9 +164,6 @@ pub struct RequestLimits {
 #[derive(Clone, Debug)]
 pub struct TopicDefaults {
     pub auto_create: bool,
-    pub deletable: bool,
-    pub partition_count: u32,
-    pub replication_factor: u32,
     /// Partitions per answer to DescribeTopicPartitions.
     pub describe_partition_count: u32,
 }
@@ -194,6 +190,24 @@ pub struct ClusterTiming {
     pub handover_timeout_ms: u64,
     /// Interval at which expired delegation tokens are removed.
     pub token_check_interval_ms: u64,
+}
+
+impl ClusterTiming {
+    pub(super) fn read(reader: &Reader<'_>) -> ClusterTiming {
+        ClusterTiming {
+            heartbeat_interval_ms: reader.amount("broker.heartbeat.interval.ms"),
+            session_timeout_ms: reader.amount("broker.session.timeout.ms"),
+            leader_balance_interval_ms: {
+                let interval = reader.amount("leader.imbalance.check.interval.seconds");
+                let is_enabled = reader.boolean("auto.leader.rebalance.enable");
+                is_enabled.then(|| interval.saturating_mul(1000))
+            },
+            unclean_election_interval_ms: reader.amount("unclean.leader.election.interval.ms"),
+            election_wait_ms: reader.amount("ringlog.election.wait.ms"),
+            handover_timeout_ms: reader.amount("ringlog.handover.timeout.ms"),
+            token_check_interval_ms: reader.amount("delegation.token.expiry.check.interval.ms"),
+        }
+    }
 }
 
 /// Timeouts of a quorum's members, in milliseconds.
@@ -235,12 +249,9 @@ pub enum Migration {
     Bidirectional,
 }
 
-/// `__consumer_offsets`.
+/// Committed offsets.
 #[derive(Clone, Debug)]
 pub struct OffsetsTopic {
-    pub partition_count: u32,
-    pub replication_factor: u32,
-    pub segment_bytes: u32,
     /// Largest text that a client may attach to a committed offset.
     pub metadata_max_bytes: u32,
     pub commit_timeout_ms: u32,
@@ -248,22 +259,9 @@ pub struct OffsetsTopic {
     pub retention_check_interval_ms: u64,
 }
 
-/// `__share_group_state`
-#[derive(Clone, Debug)]
-pub struct ShareStateTopic {
-    pub partition_count: u32,
-    pub replication_factor: u32,
-    pub min_insync_replicas: u32,
-    pub segment_bytes: u32,
-}
-
-/// Transactions and `__transaction_state`.
+/// Timeouts of transactions.
 #[derive(Clone, Debug)]
 pub struct Transactions {
-    pub partition_count: u32,
-    pub replication_factor: u32,
-    pub min_insync_replicas: u32,
-    pub segment_bytes: u32,
     pub timeout_max_ms: u32,
     pub timeout_check_interval_ms: u32,
     pub id_expiration_ms: u32,
@@ -531,7 +529,6 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
             name.zip(reader.password("ringlog.first.user.password"))
                 .map(|(name, password)| FirstUser { name, password })
         },
-        delegation_tokens: DelegationTokenSettings::read(&reader),
         has_watchdog: reader.boolean("ringlog.watchdog.enable"),
         io_backend: match reader.text("ringlog.io.backend").as_deref() {
             Some("io_uring") => IoBackend::IoUring,
@@ -553,28 +550,14 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
         },
         topics: TopicDefaults {
             auto_create: reader.boolean("auto.create.topics.enable"),
-            deletable: reader.boolean("delete.topic.enable"),
-            partition_count: reader.count("num.partitions"),
-            replication_factor: reader.count("default.replication.factor"),
             describe_partition_count: reader.count("max.request.partition.size.limit"),
         },
         fetch: FetchLimits {
             answer_max_bytes: reader.count("fetch.max.bytes"),
             session_count: reader.count("max.incremental.fetch.session.cache.slots"),
         },
-        cluster: ClusterTiming {
-            heartbeat_interval_ms: reader.amount("broker.heartbeat.interval.ms"),
-            session_timeout_ms: reader.amount("broker.session.timeout.ms"),
-            leader_balance_interval_ms: {
-                let interval = reader.amount("leader.imbalance.check.interval.seconds");
-                let is_enabled = reader.boolean("auto.leader.rebalance.enable");
-                is_enabled.then(|| interval.saturating_mul(1000))
-            },
-            unclean_election_interval_ms: reader.amount("unclean.leader.election.interval.ms"),
-            election_wait_ms: reader.amount("ringlog.election.wait.ms"),
-            handover_timeout_ms: reader.amount("ringlog.handover.timeout.ms"),
-            token_check_interval_ms: reader.amount("delegation.token.expiry.check.interval.ms"),
-        },
+        cluster: ClusterTiming::read(&reader),
+        controller: ControllerConfig::read(settings.values().clone()),
         quorum: QuorumTiming {
             election_ms: reader.amount("controller.quorum.election.timeout.ms"),
             fetch_ms: reader.amount("controller.quorum.fetch.timeout.ms"),
@@ -602,9 +585,6 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
             },
         },
         offsets: OffsetsTopic {
-            partition_count: reader.count("offsets.topic.num.partitions"),
-            replication_factor: reader.count("offsets.topic.replication.factor"),
-            segment_bytes: reader.count("offsets.topic.segment.bytes"),
             metadata_max_bytes: reader.count("offset.metadata.max.bytes"),
             commit_timeout_ms: reader.count("offsets.commit.timeout.ms"),
             retention_ms: reader.amount("offsets.retention.minutes") * 60_000,
@@ -613,17 +593,7 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
         telemetry_max_bytes: reader
             .boolean("ringlog.client.metrics.enable")
             .then_some(reader.count("telemetry.max.bytes")),
-        share_state: ShareStateTopic {
-            partition_count: reader.count("share.coordinator.state.topic.num.partitions"),
-            replication_factor: reader.count("share.coordinator.state.topic.replication.factor"),
-            min_insync_replicas: reader.count("share.coordinator.state.topic.min.isr"),
-            segment_bytes: reader.count("share.coordinator.state.topic.segment.bytes"),
-        },
         transactions: Transactions {
-            partition_count: reader.count("transaction.state.log.num.partitions"),
-            replication_factor: reader.count("transaction.state.log.replication.factor"),
-            min_insync_replicas: reader.count("transaction.state.log.min.isr"),
-            segment_bytes: reader.count("transaction.state.log.segment.bytes"),
             timeout_max_ms: reader.count("transaction.max.timeout.ms"),
             timeout_check_interval_ms: reader
                 .count("transaction.abort.timed.out.transaction.cleanup.interval.ms"),

@@ -109,15 +109,19 @@ impl BrokerDynamic {
 
 pub(super) fn balance(reader: &Reader<'_>) -> BalanceSettings {
     BalanceSettings {
-        mode: match reader.text("ringlog.balance").as_deref() {
-            Some("heal") => BalanceMode::Heal,
-            Some("on") => BalanceMode::On,
-            _ => BalanceMode::Off,
-        },
+        mode: balance_mode(reader),
         dead: Duration::from_millis(reader.amount("ringlog.balance.dead.ms")),
         window: Duration::from_millis(reader.amount("ringlog.balance.window.ms")),
         bytes_per_second: reader.amount("ringlog.balance.bytes.per.second"),
         disk_percent: u8::try_from(reader.count("ringlog.balance.disk.percent")).unwrap_or(u8::MAX),
+    }
+}
+
+pub(super) fn balance_mode(reader: &Reader<'_>) -> BalanceMode {
+    match reader.text("ringlog.balance").as_deref() {
+        Some("heal") => BalanceMode::Heal,
+        Some("on") => BalanceMode::On,
+        _ => BalanceMode::Off,
     }
 }
 

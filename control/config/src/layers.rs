@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use super::controller;
 use super::describe::ConfigSource;
 use super::property::{Owner, Property};
 use super::table;
@@ -17,6 +18,7 @@ static NONE: Overrides = BTreeMap::new();
 #[derive(Clone, Copy)]
 pub(super) struct Layers<'a> {
     layers: [(ConfigSource, &'a Overrides); 3],
+    is_of_controller: bool,
 }
 
 impl<'a> Layers<'a> {
@@ -31,11 +33,20 @@ impl<'a> Layers<'a> {
                 (ConfigSource::DynamicDefaultBroker, all_brokers),
                 (ConfigSource::StaticBroker, started_with),
             ],
+            is_of_controller: false,
         }
     }
 
     pub(super) fn started_with(settings: &'a Overrides) -> Layers<'a> {
         Layers::new(&NONE, &NONE, settings)
+    }
+
+    /// The same layers for the controller, which may read only properties that have a [`controller::source`].
+    pub(super) fn of_controller(self) -> Layers<'a> {
+        Layers {
+            is_of_controller: true,
+            ..self
+        }
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (ConfigSource, &'a Overrides)> {
@@ -47,7 +58,7 @@ impl<'a> Layers<'a> {
         let layers = self
             .layers
             .map(|(known, old)| (known, if known == source { overrides } else { old }));
-        Layers { layers }
+        Layers { layers, ..self }
     }
 
     pub(super) fn layer(&self, source: ConfigSource) -> &'a Overrides {
@@ -86,6 +97,10 @@ impl<'a> Layers<'a> {
 
     /// The value that is set with a prefix. It overrides the plain name in every layer, as in Kafka.
     pub(super) fn set_as(&self, name: &str, row: &Property) -> Option<Value> {
+        debug_assert!(
+            !self.is_of_controller || controller::source(row.name).is_some(),
+            "the controller reads {name}: give it a source in control/config/src/controller.rs"
+        );
         self.iter()
             .find_map(|(_, overrides)| stored(name, row, overrides))
     }

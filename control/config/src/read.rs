@@ -203,6 +203,14 @@ pub(super) mod tests {
         });
     }
 
+    pub(in super::super) fn broker_properties_read_by(work: impl FnOnce()) -> BTreeSet<&'static str> {
+        READ.with_borrow_mut(BTreeSet::clear);
+        work();
+        let read = READ.take().into_iter();
+        let of_broker = read.filter(|(owner, _)| *owner == word(Owner::Broker));
+        of_broker.map(|(_, name)| name).collect()
+    }
+
     fn word(owner: Owner) -> &'static str {
         match owner {
             Owner::Broker => "broker",
@@ -271,6 +279,7 @@ pub(super) mod tests {
         let view = ConfigView::new(&broker, &none, &none);
         view.topic(&none);
         view.election(&none);
+        view.deletion(&none);
         view.cordoned_log_dirs();
         view.demoted_brokers();
         view.group(&none);

@@ -63,9 +63,6 @@ impl BrokerConfig {
     pub(super) fn remove_client_services(&mut self) {
         self.console.mode = ConsoleMode::Off;
         self.has_watchdog = false;
-        // The rest stays, because the controller creates and guards the registry's topic.
-        if let Some(registry) = &mut self.registry {
-            registry.listen = None;
-        }
+        self.registry = None;
     }
 }

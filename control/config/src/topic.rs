@@ -16,8 +16,6 @@ pub struct TopicConfig {
     /// Largest produced batch, as compressed by the producer.
     pub max_message_bytes: u32,
     pub min_insync_replicas: u32,
-    /// Whether the topic cannot be deleted.
-    pub is_protected: bool,
     /// Whether share groups may use the topic as their dead-letter queue.
     pub takes_dead_letters: bool,
     /// Whether each key that is not null must name a schema of the registry.
@@ -136,21 +134,26 @@ impl SubjectStrategy {
     }
 }
 
+impl CleanupPolicy {
+    pub(super) fn read(reader: &Reader<'_>, remote: &RemoteTopic) -> CleanupPolicy {
+        let policies = reader.list("cleanup.policy").unwrap_or_default();
+        let has = |policy: &str| policies.iter().any(|known| known == policy);
+        CleanupPolicy {
+            delete: has("delete"),
+            // A broker's default can become compact after the topic was tiered. Uploaded segments never change.
+            compact: has("compact") && !remote.is_tiered,
+        }
+    }
+}
+
 impl TopicConfig {
     pub(super) fn read(reader: &Reader<'_>, remote: RemoteTopic) -> TopicConfig {
-        let policies = reader.list("cleanup.policy").unwrap_or_default();
         let throttled = |name| ThrottledReplicas::read(&reader.list(name).unwrap_or_default());
-        let has = |policy: &str| policies.iter().any(|known| known == policy);
         TopicConfig {
-            cleanup_policy: CleanupPolicy {
-                delete: has("delete"),
-                // A broker's default can become compact after the topic was tiered. Uploaded segments never change.
-                compact: has("compact") && !remote.is_tiered,
-            },
+            cleanup_policy: CleanupPolicy::read(reader, &remote),
             compression: compression(reader),
             max_message_bytes: reader.count("max.message.bytes"),
             min_insync_replicas: reader.count("min.insync.replicas"),
-            is_protected: reader.boolean("ringlog.delete.protection"),
             takes_dead_letters: reader.boolean("errors.deadletterqueue.group.enable"),
             validates_key_schema: reader.boolean("confluent.key.schema.validation"),
             validates_value_schema: reader.boolean("confluent.value.schema.validation"),

@@ -1,8 +1,9 @@
 //! One broker's view of the configuration: its start settings, overridden by later changes.
 
-use super::balance::BalanceSettings;
+use super::balance::{BalanceMode, BalanceSettings};
 use super::broker::BrokerConfig;
 use super::broker_dynamic::{self, BrokerDynamic};
+use super::deletion::DeletionConfig;
 use super::election::ElectionConfig;
 use super::error::ConfigError;
 use super::group::GroupConfig;
@@ -11,7 +12,7 @@ use super::metrics_subscription::MetricsSubscription;
 use super::property::Owner;
 use super::read::Reader;
 use super::remote_topic::{REMOTE_STORAGE_ENABLE, RemoteTopic, wants_backup};
-use super::topic::TopicConfig;
+use super::topic::{CleanupPolicy, TopicConfig};
 
 /// Resolves configuration. Cheap to create. Resolving a topic parses some thirty short texts, so callers do
 /// it once per change of the topic's or the broker's overrides, and keep the result.
@@ -54,10 +55,25 @@ impl<'a> ConfigView<'a> {
 
     pub fn topic(&self, overrides: &Overrides) -> TopicConfig {
         let reader = Reader::of(Owner::Topic, self.layers, overrides);
-        let mut remote = RemoteTopic::read(&reader);
+        TopicConfig::read(&reader, self.remote(&reader))
+    }
+
+    fn remote(&self, topic: &Reader<'_>) -> RemoteTopic {
+        let mut remote = RemoteTopic::read(topic);
         remote.is_tiered &= self.may_tier();
         remote.has_backup &= self.has_bucket && !remote.is_tiered;
-        TopicConfig::read(&reader, remote)
+        remote
+    }
+
+    /// The part of [`ConfigView::topic`] that the controller needs for deletions.
+    pub fn deletion(&self, overrides: &Overrides) -> DeletionConfig {
+        let reader = Reader::of(Owner::Topic, self.layers, overrides);
+        let remote = self.remote(&reader);
+        DeletionConfig {
+            is_protected: reader.boolean("ringlog.delete.protection"),
+            cleanup_policy: CleanupPolicy::read(&reader, &remote),
+            restored: remote.restored,
+        }
     }
 
     pub fn group(&self, overrides: &Overrides) -> GroupConfig {
@@ -92,6 +108,10 @@ impl<'a> ConfigView<'a> {
         BrokerDynamic::read(&Reader::broker(self.layers))
     }
 
+    pub fn balance_mode(&self) -> BalanceMode {
+        broker_dynamic::balance_mode(&Reader::broker(self.layers))
+    }
+
     /// The part of [`ConfigView::dynamic`] that the balancer needs.
     pub fn balance(&self) -> BalanceSettings {
         broker_dynamic::balance(&Reader::broker(self.layers))
@@ -102,7 +122,7 @@ impl<'a> ConfigView<'a> {
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::super::{CleanupPolicy, Compression, Durability, Settings, ThrottledReplicas, TimestampType};
+    use super::super::{Compression, Durability, Settings, ThrottledReplicas, TimestampType};
     use super::*;
 
     fn overrides(pairs: &[(&str, &str)]) -> Overrides {
@@ -133,7 +153,6 @@ mod tests {
             compression: Compression::Producer,
             max_message_bytes: 1_048_588,
             min_insync_replicas: 1,
-            is_protected: false,
             takes_dead_letters: false,
             validates_key_schema: false,
             validates_value_schema: false,

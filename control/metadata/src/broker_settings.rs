@@ -9,7 +9,7 @@ use config::{
     BrokerConfig, Overrides, SettingDifference, SettingValue, SettingsComparison, comparable_override,
 };
 use ring::hmac;
-use types::{LeanSort, base64};
+use types::{BrokerId, LeanSort, base64};
 
 use crate::image::{BrokerImage, ClusterImage, ConfigResource, ResourceKind};
 use crate::record::FeatureRange;
@@ -69,25 +69,31 @@ pub fn compare(image: &ClusterImage) -> SettingsComparison {
     }
     let differing = by_setting.into_iter().filter(|(_, by_value)| by_value.len() > 1);
     comparison.differences = differing
-        .map(|(name, by_value)| difference(name, by_value))
+        .map(|(name, by_value)| difference(name, by_value, image))
         .collect();
     comparison
 }
 
-fn registered(broker: &BrokerImage) -> Option<Overrides> {
+pub(crate) fn registered(broker: &BrokerImage) -> Option<Overrides> {
     let mut features = broker.features.iter();
     let text = features.find_map(|feature| feature.name.strip_prefix(FEATURE_PREFIX))?;
     serde_json::from_str(text).ok()
 }
 
-fn difference(setting: String, by_value: BTreeMap<String, BTreeSet<i32>>) -> SettingDifference {
+fn difference(
+    setting: String,
+    by_value: BTreeMap<String, BTreeSet<i32>>,
+    image: &ClusterImage,
+) -> SettingDifference {
     let mut groups = Vec::from_iter(by_value);
     groups.lean_sort_by_key(|(_, brokers)| (brokers.len(), brokers.first().copied()));
+    let is_controller = |id: &i32| image.is_dedicated_controller(BrokerId(*id));
     let values = (1..).zip(groups).map(|(number, (value, brokers))| SettingValue {
         value: match value {
             value if value.starts_with(SECRET_PREFIX) => Some(format!("(secret {number})")),
             value => Some(value).filter(|value| !value.is_empty()),
         },
+        controllers: Vec::from_iter(brokers.iter().copied().filter(is_controller)),
         brokers: Vec::from_iter(brokers),
     });
     SettingDifference {

@@ -69,7 +69,7 @@ fn broker(broker: &BrokerImage, demoted: &[i32]) -> BrokerFacts {
 }
 
 fn topics(config: &BrokerConfig, view: &ConfigView<'_>, image: &ClusterImage) -> Vec<TopicFacts> {
-    let internals = InternalTopic::all(config);
+    let internals = InternalTopic::all(&config.controller);
     let mut marks = BTreeMap::from_iter(running_marks(image));
     let mut resolved = BTreeMap::new();
     let topics = image.topics().map(|topic| {

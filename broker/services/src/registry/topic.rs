@@ -99,7 +99,7 @@ impl Host {
         };
         let broker_count = InternalTopic::broker_count(&self.handle.image(), voter_count);
         CreateTopics {
-            topics: vec![InternalTopic::schemas(config).among(broker_count)],
+            topics: vec![InternalTopic::schemas(&config.controller).among(broker_count)],
             validate_only: false,
         }
     }

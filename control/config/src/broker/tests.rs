@@ -110,7 +110,7 @@ fn a_server_properties_file_of_kafka_works() {
             PathBuf::from("/var/lib/kafka/b")
         ]
     );
-    assert_eq!(config.topics.partition_count, 4);
+    assert_eq!(config.controller.partition_count, 4);
     let unknown: Vec<_> = warnings
         .iter()
         .filter(|w| matches!(w, Warning::Unknown { .. }))

@@ -58,7 +58,8 @@ pub(super) const SECTION: Section = Section {
             )
             .doc(
                 "Time without heartbeats after which the controller fences a broker and elects other \
-                 leaders for its partitions. A broker whose process is gone is fenced at once. Must be at \
+                 leaders for its partitions. The longer of the broker's and the controller's value counts. A \
+                 broker whose process is gone is fenced at once. Must be at \
                  least twice broker.heartbeat.interval.ms. Smaller: partitions of a hanging broker are \
                  available again sooner, but a short pause or a lost packet may change leaders.",
             ),

@@ -127,7 +127,7 @@ impl Controller {
                 format!("Broker ID {id} is not currently registered"),
             ));
         };
-        let is_own = id.0 == self.config.node_id;
+        let is_own = id == self.node_id;
         if broker.is_dedicated_controller() {
             // It may still run, as in Kafka, whose tool unregisters a voter right after its removal. It then registers again.
             if is_own || context.voters.contains(&id) {

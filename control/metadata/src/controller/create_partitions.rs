@@ -52,7 +52,7 @@ impl Controller {
                 continue;
             }
             let result = self
-                .check_schemas_partitions(&topic.name, usize::try_from(topic.count).unwrap_or(0))
+                .check_schemas_partitions(&topic.name, usize::try_from(topic.count).unwrap_or(0), image)
                 .and_then(|()| mirrors::check_new_partitions(&topic.name, image))
                 .and_then(|()| add_partitions(context, &topic, image, self, &mut choice, &mut records));
             results.push(NamedResult {

@@ -27,7 +27,7 @@ impl Controller {
         request: CreateTopics,
         image: &ClusterImage,
     ) -> Result<Decision, ApiError> {
-        self.check_partition_count(&request.topics)?;
+        self.check_partition_count(&request.topics, image)?;
         let mut seen = BTreeSet::new();
         let twice: BTreeSet<String> = request
             .topics
@@ -73,9 +73,9 @@ impl Controller {
         let broker_count = InternalTopic::broker_count(image, context.voters.len());
         let topics: Vec<_> = names
             .iter()
-            .map(|name| self.shape_on_demand(name, broker_count))
+            .map(|name| self.shape_on_demand(name, broker_count, image))
             .collect();
-        self.check_partition_count(&topics)?;
+        self.check_partition_count(&topics, image)?;
         let reserved = ReservedNames::of(image, &self.link_patterns);
         let mut taken = Taken::default();
         let mut results = Vec::with_capacity(topics.len());
@@ -100,8 +100,13 @@ impl Controller {
     }
 
     /// A topic created on first use: internal topics follow their properties, all others the defaults.
-    fn shape_on_demand(&self, name: &str, broker_count: usize) -> NewTopic {
-        match self.internal_topics.iter().find(|topic| topic.name == name) {
+    fn shape_on_demand(&self, name: &str, broker_count: usize, image: &ClusterImage) -> NewTopic {
+        match self
+            .settings(image)
+            .internal_topics
+            .iter()
+            .find(|topic| topic.name == name)
+        {
             Some(internal) => internal.among(broker_count),
             None => NewTopic {
                 name: name.to_owned(),
@@ -112,8 +117,8 @@ impl Controller {
         }
     }
 
-    fn check_partition_count(&self, topics: &[NewTopic]) -> Result<(), ApiError> {
-        let default = i64::from(self.config.topics.partition_count);
+    fn check_partition_count(&self, topics: &[NewTopic], image: &ClusterImage) -> Result<(), ApiError> {
+        let default = i64::from(self.settings(image).config.partition_count);
         let mut total: i64 = 0;
         for topic in topics {
             total = total.saturating_add(match topic.partition_count {
@@ -179,7 +184,7 @@ impl Controller {
                 tiering::continue_restored(partition, restored);
             }
         }
-        self.check_schemas_partitions(&topic.name, partitions.len())?;
+        self.check_schemas_partitions(&topic.name, partitions.len(), image)?;
         context.pay_for(partitions.len())?;
         let id = context.new_id();
         records.push(Record::from(TopicRecord {
@@ -229,7 +234,7 @@ impl Controller {
         choice: &mut DirectoryChoice,
     ) -> Result<Vec<PartitionImage>, ApiError> {
         let replication_factor = match topic.replication_factor {
-            -1 => self.config.topics.replication_factor as usize,
+            -1 => self.settings(image).config.replication_factor as usize,
             factor if factor > 0 => factor as usize,
             _ => {
                 return Err(ApiError::new(
@@ -239,7 +244,7 @@ impl Controller {
             }
         };
         let count = match topic.partition_count {
-            -1 => self.config.topics.partition_count as usize,
+            -1 => self.settings(image).config.partition_count as usize,
             count if count > 0 => count as usize,
             _ => {
                 return Err(ApiError::new(

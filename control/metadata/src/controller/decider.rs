@@ -17,12 +17,12 @@ use super::features::{
     TRANSACTION_VERSION_FEATURE,
 };
 use super::impairments::Link;
-use super::internal_topics::InternalTopic;
 use super::liveness::Liveness;
 use super::mirrors;
 use super::mutation_quota::MutationQuota;
 use super::request::Request;
 use super::response::Response;
+use super::settings::{Settings, SettingsCache};
 use super::tiering::serves_tiering;
 use crate::delegation_token::{TokenIndex, TokenKey};
 use crate::image::{ClusterImage, ConfigResource, ResourceKind};
@@ -87,11 +87,11 @@ pub struct Decision {
     pub records: Vec<Record>,
 }
 
-/// The rules, with the static configuration that they depend on.
-#[derive(Clone, Debug)]
+/// The rules, with the start settings that they depend on.
+#[derive(Debug)]
 pub struct Controller {
-    pub(super) config: Arc<BrokerConfig>,
-    pub(super) internal_topics: Vec<InternalTopic>,
+    pub(super) node_id: BrokerId,
+    settings: SettingsCache,
     pub(super) token_key: Option<TokenKey>,
     /// The shards of this broker. The placement of leaders assumes as many for brokers of earlier releases.
     pub(super) shard_count: usize,
@@ -99,20 +99,29 @@ pub struct Controller {
 }
 
 impl Controller {
-    pub fn new(config: Arc<BrokerConfig>, shard_count: usize) -> Self {
-        let internal_topics = InternalTopic::all(&config);
+    /// Keeps only the [`config::ControllerConfig`], so that no rule reads a setting that the brokers do not register.
+    pub fn new(config: &BrokerConfig, shard_count: usize) -> Self {
         Controller {
-            token_key: TokenKey::of(&config),
-            config,
-            internal_topics,
+            node_id: BrokerId(config.node_id),
+            settings: SettingsCache::new(config),
+            token_key: TokenKey::of(config),
             shard_count,
             link_patterns: mirrors::PatternCache::default(),
         }
     }
 
+    pub(super) fn settings(&self, image: &ClusterImage) -> Arc<Settings> {
+        self.settings.of(image)
+    }
+
+    /// Adapts the timeouts of `liveness` to the nodes of the image. Each decision and each tick does so first.
+    pub fn update_timeouts(&self, liveness: &mut Liveness, now: Instant, image: &ClusterImage) {
+        liveness.follow(now, self.settings(image));
+    }
+
     /// Whether access control entries have an effect.
-    pub fn has_authorizer(&self) -> bool {
-        self.config.authorization.is_some()
+    pub fn has_authorizer(&self, image: &ClusterImage) -> bool {
+        self.settings(image).config.has_authorizer
     }
 
     /// Whether delegation tokens have an effect.
@@ -150,6 +159,7 @@ impl Controller {
         request: Request,
         image: &ClusterImage,
     ) -> Result<Decision, ApiError> {
+        self.update_timeouts(context.liveness, context.now, image);
         // No bound for these: their records follow from a broker that joins or leaves, and cannot be
         // rejected. Commands for mirrors have limits of their own: a failover changes all partitions of a link at once.
         // The throttles of any number of topics must be removable.
@@ -216,18 +226,18 @@ impl Controller {
         Ok(decision)
     }
 
-    /// Calls `judge` with this broker's configuration, overridden by the image's dynamic configs.
+    /// Calls `judge` with the start settings, overridden by the image's dynamic configs.
     pub(super) fn with_config_view<T>(
         &self,
         image: &ClusterImage,
         judge: impl FnOnce(ConfigView<'_>) -> T,
     ) -> T {
         let none = Overrides::new();
-        let node = ConfigResource::new(ResourceKind::Broker, &self.config.node_id.to_string());
+        let node = ConfigResource::new(ResourceKind::Broker, &self.node_id.to_string());
         let all_brokers = image.config(&ConfigResource::all_brokers());
         let this_broker = image.config(&node);
-        let view = ConfigView::new(
-            &self.config,
+        let settings = self.settings(image);
+        let view = settings.config.view(
             all_brokers.map_or(&none, |configs| &**configs),
             this_broker.map_or(&none, |configs| &**configs),
         );

@@ -41,7 +41,8 @@ impl Controller {
             let message = "The token has too many or too long principals.";
             return Err(ApiError::new(ErrorCode::InvalidRequest, message));
         }
-        let (now, settings) = (context.wall_clock, &self.config.delegation_tokens);
+        let (now, settings) = (context.wall_clock, self.settings(image));
+        let settings = &settings.config.delegation_tokens;
         let tokens = image.delegation_tokens().iter();
         let own = tokens.filter(|token| token.requester == request.requester);
         if own.count() >= TOKENS_PER_REQUESTER_MAX {
@@ -79,7 +80,10 @@ impl Controller {
             return Err(ApiError::of(ErrorCode::DelegationTokenExpired));
         }
         check_renewer(token, &request.requester)?;
-        let period_ms = at_most(self.config.delegation_tokens.expiry_ms, request.period_ms);
+        let period_ms = at_most(
+            self.settings(image).config.delegation_tokens.expiry_ms,
+            request.period_ms,
+        );
         let token = expiring(token, after(context.wall_clock, period_ms));
         Ok(Decision {
             response: Response::RenewDelegationToken(state(&token)),

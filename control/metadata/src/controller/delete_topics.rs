@@ -21,7 +21,7 @@ impl Controller {
         request: DeleteTopics,
         image: &ClusterImage,
     ) -> Result<Decision, ApiError> {
-        if !self.config.topics.deletable {
+        if !self.settings(image).config.deletes_topics {
             return Err(ApiError::new(
                 ErrorCode::TopicDeletionDisabled,
                 "Topic deletion is disabled.",
@@ -116,7 +116,7 @@ impl Controller {
         let none = Overrides::new();
         let own = image.config(&ConfigResource::new(ResourceKind::Topic, topic));
         self.with_config_view(image, |view| {
-            let config = view.topic(own.map_or(&none, |configs| &**configs));
+            let config = view.deletion(own.map_or(&none, |configs| &**configs));
             config.is_protected
         })
     }

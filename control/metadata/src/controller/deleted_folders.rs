@@ -99,18 +99,18 @@ impl Controller {
         for topic in topics {
             let configs = image.config(&ConfigResource::topic(&topic.name));
             let configs = configs.map_or(&none, |configs| &**configs);
-            let config = self.with_config_view(image, |view| view.topic(configs));
-            if config.remote.is_drill() {
+            let config = self.with_config_view(image, |view| view.deletion(configs));
+            if config.restored.as_ref().is_some_and(Restored::is_drill) {
                 continue;
             }
             let has_objects = configs.contains_key(REMOTE_STORAGE_ENABLE)
                 || config.cleanup_policy.compact
-                || config.remote.restored.is_some();
+                || config.restored.is_some();
             if has_objects || waiting_count + records.len() < PRECAUTIONS_MAX {
                 let folder = DeletedFolder {
                     topic_id: topic.id,
                     topic: topic.name.to_string(),
-                    restored: config.remote.restored,
+                    restored: config.restored,
                 };
                 records.push(folder.record());
             }

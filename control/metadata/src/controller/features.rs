@@ -206,7 +206,7 @@ impl Controller {
         if *level < 0 {
             return invalid("A feature version cannot be less than 0.");
         }
-        let controller = format!("Local controller {}", self.config.node_id);
+        let controller = format!("Local controller {}", self.node_id);
         let is_of_tiering = name == REMOTE_VERSION_FEATURE;
         let is_of_mirrors = name == MIRROR_VERSION_FEATURE;
         let own = FEATURE_RANGES.iter().find(|(feature, ..)| {

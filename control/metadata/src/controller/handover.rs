@@ -17,8 +17,10 @@ use crate::record::{BrokerRegistrationChangeRecord, PartitionChangeRecord, Recor
 
 impl Controller {
     pub(super) fn hand_over(&self, context: &mut Context<'_>, image: &ClusterImage) -> Vec<Record> {
-        let own = BrokerId(self.config.node_id);
-        let verdicts = context.liveness.impairments().judge(context.now, own, image);
+        let verdicts = context
+            .liveness
+            .impairments()
+            .judge(context.now, self.node_id, image);
         let mut records = Vec::from_iter(verdicts.into_iter().map(record_of));
         // Any other change may make a hand-over possible, such as a follower that has caught up.
         let state = (

@@ -53,7 +53,7 @@ struct Reporter {
     hold: Duration,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Impairments {
     timeout: Duration,
     /// An older report says nothing about the present.
@@ -71,14 +71,16 @@ pub(super) struct Verdict<'a> {
 
 impl Impairments {
     pub(super) fn new(timing: &ClusterTiming) -> Impairments {
-        let timeout = Duration::from_millis(timing.handover_timeout_ms);
-        let heartbeat_every = Duration::from_millis(timing.heartbeat_interval_ms);
-        Impairments {
-            timeout,
-            age_max: timeout.max(heartbeat_every * 2),
-            heartbeat_every,
-            reporters: BTreeMap::new(),
-        }
+        let mut impairments = Impairments::default();
+        impairments.set_timing(timing, Duration::from_millis(timing.heartbeat_interval_ms));
+        impairments
+    }
+
+    /// `heartbeat_every` is the interval of the slowest node.
+    pub(super) fn set_timing(&mut self, timing: &ClusterTiming, heartbeat_every: Duration) {
+        self.timeout = Duration::from_millis(timing.handover_timeout_ms);
+        self.age_max = self.timeout.max(heartbeat_every * 2);
+        self.heartbeat_every = heartbeat_every;
     }
 
     pub(super) fn forget(&mut self) {

@@ -4,7 +4,7 @@
 use super::balance::is_decommissioned;
 use super::request::NewTopic;
 use crate::image::{ClusterImage, ConfigMap};
-use config::BrokerConfig;
+use config::{BrokerConfig, ControllerConfig};
 
 /// Settings of an internal topic.
 #[derive(Clone, Debug, PartialEq)]
@@ -100,7 +100,7 @@ impl InternalTopic {
     }
 
     /// The topic of the schema registry. It has the replicas of the groups' topic. An unclean election would give ids again.
-    pub fn schemas(config: &BrokerConfig) -> InternalTopic {
+    pub fn schemas(config: &ControllerConfig) -> InternalTopic {
         let configs = [
             ("cleanup.policy", "compact"),
             ("compression.type", "producer"),
@@ -109,7 +109,7 @@ impl InternalTopic {
         InternalTopic {
             name: InternalTopic::SCHEMAS,
             partition_count: 1,
-            replication_factor: i16::try_from(config.offsets.replication_factor).unwrap_or(i16::MAX),
+            replication_factor: i16::try_from(config.offsets_topic.replication_factor).unwrap_or(i16::MAX),
             min_insync_replicas: Some(2),
             configs: configs
                 .map(|(name, value)| (name.to_owned(), value.to_owned()))
@@ -117,23 +117,29 @@ impl InternalTopic {
         }
     }
 
+    /// None on a dedicated controller, whose own settings for these topics have no effect.
     pub fn short_of_replicas(config: &BrokerConfig, image: &ClusterImage) -> Vec<ShortTopic> {
-        let short = InternalTopic::all(config).into_iter().filter_map(|internal| {
-            let partitions = image.topic_by_name(internal.name)?.partitions.values();
-            let replica_count = partitions.map(|partition| partition.replicas.len()).min()?;
-            let wanted = internal.replication_factor_among(InternalTopic::broker_count(image, 0));
-            let wanted_count = usize::from(wanted.unsigned_abs());
-            (replica_count < wanted_count).then_some(ShortTopic {
-                name: internal.name,
-                replica_count,
-                wanted_count,
-            })
-        });
+        if config.is_dedicated_controller() {
+            return Vec::new();
+        }
+        let short = InternalTopic::all(&config.controller)
+            .into_iter()
+            .filter_map(|internal| {
+                let partitions = image.topic_by_name(internal.name)?.partitions.values();
+                let replica_count = partitions.map(|partition| partition.replicas.len()).min()?;
+                let wanted = internal.replication_factor_among(InternalTopic::broker_count(image, 0));
+                let wanted_count = usize::from(wanted.unsigned_abs());
+                (replica_count < wanted_count).then_some(ShortTopic {
+                    name: internal.name,
+                    replica_count,
+                    wanted_count,
+                })
+            });
         short.collect()
     }
 
-    pub fn all(config: &BrokerConfig) -> Vec<InternalTopic> {
-        let offsets = &config.offsets;
+    pub fn all(config: &ControllerConfig) -> Vec<InternalTopic> {
+        let offsets = &config.offsets_topic;
         let configs = [
             ("cleanup.policy", "compact".to_owned()),
             ("compression.type", "producer".to_owned()),
@@ -146,7 +152,7 @@ impl InternalTopic {
             min_insync_replicas: None,
             configs: configs.map(|(name, value)| (name.to_owned(), value)).into(),
         };
-        let transactions = &config.transactions;
+        let transactions = &config.transactions_topic;
         let configs = [
             ("cleanup.policy", "compact".to_owned()),
             ("compression.type", "uncompressed".to_owned()),
@@ -157,10 +163,12 @@ impl InternalTopic {
             name: InternalTopic::TRANSACTIONS,
             partition_count: i32::try_from(transactions.partition_count).unwrap_or(i32::MAX),
             replication_factor: i16::try_from(transactions.replication_factor).unwrap_or(i16::MAX),
-            min_insync_replicas: i16::try_from(transactions.min_insync_replicas).ok(),
+            min_insync_replicas: transactions
+                .min_insync_replicas
+                .and_then(|count| i16::try_from(count).ok()),
             configs: configs.map(|(name, value)| (name.to_owned(), value)).into(),
         };
-        let share_state = &config.share_state;
+        let share_state = &config.share_state_topic;
         let configs = [
             ("cleanup.policy", "compact".to_owned()),
             ("compression.type", "uncompressed".to_owned()),
@@ -175,7 +183,9 @@ impl InternalTopic {
             name: InternalTopic::SHARE_STATE,
             partition_count: i32::try_from(share_state.partition_count).unwrap_or(i32::MAX),
             replication_factor: i16::try_from(share_state.replication_factor).unwrap_or(i16::MAX),
-            min_insync_replicas: i16::try_from(share_state.min_insync_replicas).ok(),
+            min_insync_replicas: share_state
+                .min_insync_replicas
+                .and_then(|count| i16::try_from(count).ok()),
             configs: configs.map(|(name, value)| (name.to_owned(), value)).into(),
         };
         let configs = [
@@ -197,7 +207,7 @@ impl InternalTopic {
                 .into(),
         };
         let mut all = vec![offsets, transactions, share_state, audit];
-        all.extend(config.registry.as_ref().map(|_| InternalTopic::schemas(config)));
+        all.extend(config.has_registry.then(|| InternalTopic::schemas(config)));
         all
     }
 }

@@ -9,7 +9,7 @@
 //!
 //! | event | meaning | the broker is fenced |
 //! |---|---|---|
-//! | no heartbeat | it hangs, or is unreachable | after `broker.session.timeout.ms` |
+//! | no heartbeat | it hangs, or is unreachable | after `broker.session.timeout.ms`: its own or the controller's, whichever is longer |
 //! | its process is gone | it crashed | at once |
 //! | heartbeats, but it does not read a change of its partitions | it has lost the store | after [`UNREAD_SESSIONS`] and one more |
 //! | many brokers silent at the same time | the network or the store has failed | one session later |
@@ -18,6 +18,7 @@
 //! | the controller's process is new, and has heard no broker | all may have crashed | together with all others, see [`Liveness::suspect_outage`] |
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use engine::planted::{self, Bug};
@@ -29,6 +30,7 @@ use super::features::all_report_logs;
 use super::impairments::{Impairments, Link};
 use super::log_comparison::LogReports;
 use super::request::HealthReport;
+use super::settings::Settings;
 use crate::image::{BrokerImage, ClusterImage};
 use config::ClusterTiming;
 
@@ -134,7 +136,10 @@ impl Flaps {
 /// The liveness of all brokers; see the module.
 #[derive(Clone, Debug)]
 pub struct Liveness {
+    /// The controller's own `broker.session.timeout.ms`. No session is shorter.
     session_timeout: Duration,
+    /// `None` before the first decision.
+    settings: Option<Arc<Settings>>,
     /// Minimum time for which no majority has heard a controller when another one takes over.
     predecessor_silence: Duration,
     unclean_elections: Timer,
@@ -157,13 +162,12 @@ pub struct Liveness {
 impl Liveness {
     pub fn new(timing: &ClusterTiming) -> Self {
         let session_timeout = Duration::from_millis(timing.session_timeout_ms);
-        // Other members may have heard it up to one heartbeat later than this one.
-        let predecessor_silence = SILENCE_BEFORE_TAKEOVER
-            .min(session_timeout / 2)
-            .saturating_sub(Duration::from_millis(timing.heartbeat_interval_ms));
         Liveness {
             session_timeout,
-            predecessor_silence,
+            predecessor_silence: predecessor_silence(
+                session_timeout,
+                Duration::from_millis(timing.heartbeat_interval_ms),
+            ),
             unclean_elections: Timer::every(Some(timing.unclean_election_interval_ms)),
             leader_balance: Timer::every(timing.leader_balance_interval_ms),
             token_check: Timer::every(Some(timing.token_check_interval_ms)),
@@ -174,7 +178,36 @@ impl Liveness {
             impairments: Impairments::new(timing),
             handover: Timer::every(Some(HANDOVER_EVERY_MS)),
             handed_over_at: None,
+            settings: None,
         }
+    }
+
+    /// Adopts the timeouts and intervals that are in effect among the registered nodes.
+    pub(super) fn follow(&mut self, now: Instant, settings: Arc<Settings>) {
+        if self
+            .settings
+            .as_ref()
+            .is_some_and(|known| Arc::ptr_eq(known, &settings))
+        {
+            return;
+        }
+        let (timing, heartbeat_interval) = (&settings.config.cluster, settings.heartbeat_interval);
+        self.predecessor_silence = predecessor_silence(self.session_timeout, heartbeat_interval);
+        self.impairments.set_timing(timing, heartbeat_interval);
+        self.unclean_elections
+            .set_interval(now, Some(timing.unclean_election_interval_ms));
+        self.leader_balance
+            .set_interval(now, timing.leader_balance_interval_ms);
+        self.token_check
+            .set_interval(now, Some(timing.token_check_interval_ms));
+        self.settings = Some(settings);
+    }
+
+    /// A node serves for its own timeout after a heartbeat. With a shorter one here, two leaders would acknowledge `acks=1`.
+    fn timeout_of(&self, node: BrokerId) -> Duration {
+        let settings = self.settings.as_ref();
+        let registered = settings.and_then(|settings| settings.session_timeouts.get(&node).copied());
+        registered.unwrap_or_default().max(self.session_timeout)
     }
 
     /// This process has become the controller. `predecessor` is the previous controller's broker, with the
@@ -232,8 +265,7 @@ impl Liveness {
 
     /// When the last session of the brokers of an outage ends.
     fn outage_end(&self) -> Option<Instant> {
-        let sessions = self.outage.iter().filter_map(|id| self.brokers.get(id)?.session);
-        sessions.map(|session| self.end(&session)).max()
+        self.outage.iter().filter_map(|id| self.end(*id)).max()
     }
 
     pub(super) fn log_reports(&mut self) -> &mut LogReports {
@@ -246,10 +278,11 @@ impl Liveness {
         if self.outage.contains(&broker) {
             self.outage.clear();
         }
+        let timeout = self.timeout_of(broker);
         let state = self.brokers.entry(broker).or_default();
         state.metadata_offset = metadata_offset;
         state.unread.applied_up_to(metadata_offset);
-        if state.unread.overdue_for(now) > Some(self.session_timeout * UNREAD_SESSIONS) {
+        if state.unread.overdue_for(now) > Some(timeout * UNREAD_SESSIONS) {
             return;
         }
         state.is_fencing = false;
@@ -329,11 +362,8 @@ impl Liveness {
     /// When [`super::Controller::tick`] is next due, unless another event comes first. `None`: there is no
     /// deadline.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let others = self.brokers.iter().filter(|(id, _)| !self.outage.contains(id));
-        let sessions = others.filter_map(|(_, state)| state.session);
-        let ends = sessions
-            .map(|session| self.end(&session))
-            .chain(self.outage_end());
+        let others = self.brokers.keys().filter(|id| !self.outage.contains(id));
+        let ends = others.filter_map(|id| self.end(*id)).chain(self.outage_end());
         // A regular tick, also when all brokers are well: if it comes late, this process was suspended.
         let has_sessions = self.brokers.values().any(|state| state.session.is_some());
         let pulse = self
@@ -351,8 +381,7 @@ impl Liveness {
 
     /// Whether the broker has a session that has not ended.
     pub fn is_live(&self, now: Instant, broker: BrokerId) -> bool {
-        let session = self.brokers.get(&broker).and_then(|state| state.session);
-        session.is_some_and(|session| now < self.end(&session))
+        self.end(broker).is_some_and(|end| now < end)
     }
 
     /// Whether the broker flaps, and stays fenced until its hold ends.
@@ -362,14 +391,17 @@ impl Liveness {
             .is_some_and(|state| state.flaps.is_held(now))
     }
 
-    fn end(&self, session: &Session) -> Instant {
-        match session {
-            Session { is_gone: true, .. } => session.last_heartbeat,
+    /// When the broker's session ends; `None` if it has none.
+    fn end(&self, broker: BrokerId) -> Option<Instant> {
+        let session = self.brokers.get(&broker)?.session?;
+        let count = match session {
+            Session { is_gone: true, .. } => 0,
             Session {
                 has_reprieve: true, ..
-            } => session.last_heartbeat + self.session_timeout * 2,
-            _ => session.last_heartbeat + self.session_timeout,
-        }
+            } => 2,
+            _ => 1,
+        };
+        Some(session.last_heartbeat + self.timeout_of(broker) * count)
     }
 
     /// The unfenced brokers whose session has ended.
@@ -378,6 +410,7 @@ impl Liveness {
         let mut unfenced_count = 0;
         let mut quiet_count = 0;
         for broker in image.nodes().values() {
+            let timeout = self.timeout_of(broker.id);
             let state = self.brokers.entry(broker.id).or_default();
             if broker.fenced {
                 state.session = None;
@@ -389,29 +422,21 @@ impl Liveness {
             unfenced_count += 1;
             let silence = now.saturating_since(session.last_heartbeat);
             // Counts brokers that fell silent within the same session, also those with half of it left.
-            if !session.is_gone && silence >= self.session_timeout / 2 {
+            if !session.is_gone && silence >= timeout / 2 {
                 quiet_count += 1;
             }
         }
         self.brokers.retain(|id, _| image.node(*id).is_some());
         let is_mass = quiet_count >= 2 && quiet_count * 3 > unfenced_count;
-        let timeout = self.session_timeout;
-        let mut silent = Vec::new();
-        for (id, state) in &mut self.brokers {
-            let Some(session) = &mut state.session else {
-                continue;
-            };
-            let silence = now.saturating_since(session.last_heartbeat);
+        for session in self
+            .brokers
+            .values_mut()
+            .filter_map(|state| state.session.as_mut())
+        {
             session.has_reprieve = is_mass && !session.is_gone;
-            let limit = if session.has_reprieve {
-                timeout * 2
-            } else {
-                timeout
-            };
-            if session.is_gone || silence >= limit {
-                silent.push(*id);
-            }
         }
+        let has_ended = |id: &BrokerId| self.is_gone(*id) || self.end(*id).is_some_and(|end| end <= now);
+        let mut silent = Vec::from_iter(self.brokers.keys().copied().filter(has_ended));
         self.outage
             .retain(|id| image.broker(*id).is_some_and(|broker| !broker.fenced));
         if !self.outage.iter().all(|id| silent.contains(id)) {
@@ -452,9 +477,9 @@ impl Liveness {
         state.flaps.fenced(now);
         if state.flaps.is_held(now) {
             tracing::warn!(
-                broker = broker.0,
+                node = broker.0,
                 hold_ms = state.flaps.hold.as_millis() as u64,
-                "a broker fails repeatedly, and stays fenced for a while"
+                "a node fails repeatedly, and stays fenced for a while"
             );
         }
         true
@@ -511,20 +536,19 @@ impl Liveness {
         let Some(last) = self.last_event.replace(now) else {
             return;
         };
-        let half = self.session_timeout / 2;
         let slept = now.saturating_since(last);
-        if slept <= half {
+        if slept <= self.session_timeout / 2 {
             return;
         }
         tracing::warn!(
             slept_ms = slept.as_millis() as u64,
             "the controller was suspended for a while; silent brokers get more time"
         );
-        for session in self
-            .brokers
-            .values_mut()
-            .filter_map(|state| state.session.as_mut())
-        {
+        let halves = Vec::from_iter(self.brokers.keys().map(|id| self.timeout_of(*id) / 2));
+        for (state, half) in self.brokers.values_mut().zip(halves) {
+            let Some(session) = &mut state.session else {
+                continue;
+            };
             let silence = now.saturating_since(session.last_heartbeat);
             if !session.has_grace && silence > half {
                 session.has_grace = true;
@@ -533,6 +557,13 @@ impl Liveness {
             }
         }
     }
+}
+
+/// Other members may have heard the previous controller up to one heartbeat later than this one.
+fn predecessor_silence(session_timeout: Duration, heartbeat_interval: Duration) -> Duration {
+    SILENCE_BEFORE_TAKEOVER
+        .min(session_timeout / 2)
+        .saturating_sub(heartbeat_interval)
 }
 
 /// Repeats work at an interval.
@@ -547,6 +578,16 @@ impl Timer {
         Timer {
             interval: interval_ms.map(Duration::from_millis),
             due: None,
+        }
+    }
+
+    /// A new interval delays no work that is due sooner. A timer that had none starts.
+    fn set_interval(&mut self, now: Instant, interval_ms: Option<u64>) {
+        let interval = interval_ms.map(Duration::from_millis);
+        let before = std::mem::replace(&mut self.interval, interval);
+        if before != interval && (self.due.is_some() || before.is_none()) {
+            let next = interval.map(|interval| now + interval);
+            self.due = next.map(|next| self.due.map_or(next, |due| due.min(next)));
         }
     }
 

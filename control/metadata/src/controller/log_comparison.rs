@@ -61,7 +61,7 @@ impl Controller {
     ) -> Result<Decision, ApiError> {
         let broker = check_broker_epoch(request.broker_id, request.broker_epoch, image)?;
         let (now, reports) = (context.now, context.liveness.log_reports());
-        let wait_max = Duration::from_millis(self.config.cluster.election_wait_ms);
+        let wait_max = Duration::from_millis(self.settings(image).config.cluster.election_wait_ms);
         let records = self.with_election_configs(image, |mut configs| {
             let mut elections = BTreeMap::new();
             for log in &request.logs {

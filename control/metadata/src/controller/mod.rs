@@ -43,6 +43,7 @@ mod response;
 mod roles;
 mod schemas_topic;
 mod scram_credentials;
+mod settings;
 mod store_move;
 mod tick;
 mod tiering;

@@ -9,13 +9,18 @@ use super::internal_topics::InternalTopic;
 use crate::image::ClusterImage;
 
 impl Controller {
-    fn is_schemas_topic(&self, name: &str) -> bool {
-        name == InternalTopic::SCHEMAS && self.config.registry.is_some()
+    fn is_schemas_topic(&self, name: &str, image: &ClusterImage) -> bool {
+        name == InternalTopic::SCHEMAS && self.settings(image).config.has_registry
     }
 
     /// Records of several partitions have no order, and ids need one.
-    pub(super) fn check_schemas_partitions(&self, name: &str, count: usize) -> Result<(), ApiError> {
-        if !self.is_schemas_topic(name) || count <= 1 {
+    pub(super) fn check_schemas_partitions(
+        &self,
+        name: &str,
+        count: usize,
+        image: &ClusterImage,
+    ) -> Result<(), ApiError> {
+        if !self.is_schemas_topic(name, image) || count <= 1 {
             return Ok(());
         }
         let why = format!(
@@ -31,8 +36,8 @@ impl Controller {
         configs: &Overrides,
         image: &ClusterImage,
     ) -> Result<(), ApiError> {
-        let deletes = || self.with_config_view(image, |view| view.topic(configs).cleanup_policy.delete);
-        if !self.is_schemas_topic(name) || !deletes() {
+        let deletes = || self.with_config_view(image, |view| view.deletion(configs).cleanup_policy.delete);
+        if !self.is_schemas_topic(name, image) || !deletes() {
             return Ok(());
         }
         let why = format!(

@@ -120,7 +120,6 @@ fn decide(name: &str, change: ScramCredentialChange, image: &ClusterImage) -> Re
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
 
     use super::*;
     use config::{BrokerConfig, Settings};
@@ -146,7 +145,7 @@ mod tests {
         changes: Vec<(String, ScramCredentialChange)>,
     ) -> (ClusterImage, Vec<(String, i16)>) {
         let (config, _) = BrokerConfig::from_settings(Settings::default()).unwrap();
-        let decision = Controller::new(Arc::new(config), 1)
+        let decision = Controller::new(&config, 1)
             .alter_user_scram_credentials(AlterUserScramCredentials { changes }, image);
         let Response::AlterUserScramCredentials(results) = decision.response else {
             panic!("another response")

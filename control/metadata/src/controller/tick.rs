@@ -13,6 +13,7 @@ impl Controller {
     /// this next.
     pub fn tick(&self, context: &mut Context<'_>, image: &ClusterImage) -> Vec<Record> {
         let now = context.now;
+        self.update_timeouts(context.liveness, now, image);
         let silent: BTreeSet<BrokerId> = context.liveness.silent(now, image).into_iter().lean_collect();
         let mut records = Vec::new();
         if !silent.is_empty() {
@@ -20,10 +21,15 @@ impl Controller {
             for broker in &silent {
                 // Only its link to this broker may be broken. The other followers then have its last records of `acks=1`.
                 if !context.liveness.is_gone(*broker) {
-                    broken_links.insert([BrokerId(self.config.node_id), *broker]);
+                    broken_links.insert([self.node_id, *broker]);
                 }
                 if context.liveness.fenced_for_failure(now, *broker) {
-                    tracing::warn!(broker = broker.0, "a broker is fenced: it is silent, or gone");
+                    match image.is_dedicated_controller(*broker) {
+                        true => tracing::warn!(controller = broker.0, "a controller is silent, or gone"),
+                        false => {
+                            tracing::warn!(broker = broker.0, "a broker is fenced: it is silent, or gone")
+                        }
+                    }
                 }
             }
             records.extend(self.fence(&silent, broken_links, image));

@@ -13,7 +13,7 @@ pub struct TokenKey(hmac::Key);
 impl TokenKey {
     /// `None`: the cluster has no delegation tokens.
     pub fn of(config: &BrokerConfig) -> Option<TokenKey> {
-        let key = config.delegation_tokens.secret_key.as_ref()?;
+        let key = config.controller.delegation_tokens.secret_key.as_ref()?;
         Some(TokenKey(hmac::Key::new(hmac::HMAC_SHA512, key.as_bytes())))
     }
 

@@ -50,6 +50,14 @@ impl BrokerImage {
         registered_shards(&self.features) == Some(0)
     }
 
+    /// The noun for this node in messages.
+    pub fn role(&self) -> &'static str {
+        match self.is_dedicated_controller() {
+            true => "controller",
+            false => "broker",
+        }
+    }
+
     /// Whether all log directories of the registered process have its incarnation id.
     pub fn is_named_by_log_dirs(&self) -> bool {
         self.features

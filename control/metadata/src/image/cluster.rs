@@ -205,6 +205,11 @@ impl ClusterImage {
         &self.nodes
     }
 
+    /// Images share this map until a node changes.
+    pub(crate) fn shared_nodes(&self) -> &Arc<BTreeMap<BrokerId, Arc<BrokerImage>>> {
+        &self.nodes
+    }
+
     pub fn has_dedicated_controllers(&self) -> bool {
         self.nodes.len() > self.brokers.len()
     }

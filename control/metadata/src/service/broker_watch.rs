@@ -84,6 +84,7 @@ impl BrokerWatch {
         let now = reactor::now();
         let silent = predecessor.map(|(id, suspicion)| (id, suspicion.silent_since));
         let mut liveness = self.liveness.borrow_mut();
+        self.controller.update_timeouts(&mut liveness, now, image);
         liveness.took_over(now, image, silent);
         // Only the earlier controllers knew whom they had deposed.
         for broker in image.nodes().keys() {

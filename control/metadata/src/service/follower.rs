@@ -90,7 +90,7 @@ impl Runner {
         self.state.set_image(image);
     }
 
-    /// Logs the brokers that joined and left: operators look for these first.
+    /// Logs the nodes that joined and left: operators look for these first.
     fn log_broker_changes(&self, image: &ClusterImage, delta: &Delta) {
         if self.is_alone {
             return;
@@ -99,10 +99,24 @@ impl Runner {
         let mut has_joined = false;
         for id in &delta.brokers {
             let was_active = before.node(*id).is_some_and(|broker| broker.is_active());
-            match image.node(*id) {
+            let node = image.node(*id);
+            let is_active = node.is_some_and(|node| node.is_active());
+            has_joined |= is_active && !was_active;
+            if node
+                .or(before.node(*id))
+                .is_some_and(|node| node.is_dedicated_controller())
+            {
+                match (node, was_active, is_active) {
+                    (None, ..) => tracing::info!(controller = id.0, "a controller is unregistered"),
+                    (_, false, true) => tracing::info!(controller = id.0, "a controller has joined"),
+                    (_, true, false) => tracing::info!(controller = id.0, "a controller has left"),
+                    _ => {}
+                }
+                continue;
+            }
+            match node {
                 Some(broker) if broker.is_active() && !was_active => {
                     tracing::info!(broker = id.0, epoch = broker.epoch.0, "a broker has joined");
-                    has_joined = true;
                 }
                 Some(broker) if !broker.is_active() && was_active => {
                     let stopping = broker.in_controlled_shutdown;

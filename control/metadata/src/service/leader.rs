@@ -111,7 +111,7 @@ impl Runner {
             "this node is the controller"
         );
         let acls = self.seen.image.acls().len();
-        if acls > 0 && !self.watch.controller().has_authorizer() {
+        if acls > 0 && !self.watch.controller().has_authorizer(&self.seen.image) {
             tracing::warn!(
                 count = acls,
                 "access control entries have no effect, because authorizer.class.name is not set"

@@ -468,13 +468,18 @@ impl Membership {
             self.extend_session(sent, Duration::from_millis(status.majority_silence_ms));
         }
         if is_current && self.session.is_fenced() != status.is_fenced {
+            let role = self
+                .state
+                .image()
+                .node(self.state.me.id)
+                .map_or("broker", |own| own.role());
             match status.is_fenced {
                 // the broker asked for it
                 true if self.leaving.get() => {
-                    tracing::info!("the controller has fenced this broker for its shutdown")
+                    tracing::info!("the controller has fenced this {role} for its shutdown")
                 }
-                true => tracing::warn!("the controller has fenced this broker"),
-                false => tracing::info!("the controller has unfenced this broker"),
+                true => tracing::warn!("the controller has fenced this {role}"),
+                false => tracing::info!("the controller has unfenced this {role}"),
             }
             self.session.set_fenced(status.is_fenced);
         }

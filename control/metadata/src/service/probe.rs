@@ -57,7 +57,10 @@ pub(super) fn begin(
         let image = state.image();
         let is_same = image.node(broker).is_some_and(|now| now.epoch == epoch);
         if found == Found::Gone && is_same && state.leading().is_some() {
-            tracing::info!(broker = broker.0, "the broker's process is gone");
+            match image.is_dedicated_controller(broker) {
+                true => tracing::info!(controller = broker.0, "the controller's process is gone"),
+                false => tracing::info!(broker = broker.0, "the broker's process is gone"),
+            }
             watch.gone(broker);
         }
     })

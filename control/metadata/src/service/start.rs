@@ -207,7 +207,7 @@ pub(super) async fn prepare(
     let timing = &config.broker.cluster;
     let session_timeout = Duration::from_millis(timing.session_timeout_ms);
     let heartbeat_every = Duration::from_millis(timing.heartbeat_interval_ms);
-    let controller = Controller::new(Arc::clone(&config.broker), config.shard_count);
+    let controller = Controller::new(&config.broker, config.shard_count);
     let state = Rc::new(SharedState::new(
         member,
         config.session.clone(),

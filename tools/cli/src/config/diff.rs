@@ -1,6 +1,7 @@
 //! `ringlog config diff`.
 
 use clap::Args;
+use config::SettingValue;
 use serde_json::json;
 
 use crate::CliError;
@@ -18,17 +19,22 @@ impl Diff {
         let comparison = self
             .target
             .run(async |cluster| Ok(cluster.compare_settings().await?))?;
-        let mut table = Table::new(["SETTING", "BROKERS", "VALUE"]);
-        for difference in &comparison.differences {
-            for one in &difference.values {
-                table.row([json!(difference.setting), json!(one.brokers), json!(one.value)]);
-            }
-        }
-        let text = || match table.is_empty() {
-            true => "the brokers agree".to_owned(),
-            false => table.to_string(),
+        let differences = comparison.differences.iter();
+        let rows =
+            Vec::from_iter(differences.flat_map(|all| all.values.iter().map(move |one| (&all.setting, one))));
+        let as_json = || {
+            let objects = rows.iter().map(|(setting, one)| {
+                let mut object = json!(one);
+                object["setting"] = json!(setting);
+                object
+            });
+            objects.collect()
         };
-        output::emit(self.target.json, || table.to_json(), text);
+        let text = || match rows.is_empty() {
+            true => "the brokers agree".to_owned(),
+            false => table(&rows).to_string(),
+        };
+        output::emit(self.target.json, as_json, text);
         for broker in comparison.unknown_brokers {
             output::warn(&format!(
                 "broker {broker} is not compared: it runs an earlier version"
@@ -36,4 +42,25 @@ impl Diff {
         }
         Ok(())
     }
+}
+
+/// Has a column for dedicated controllers only if one of them is compared.
+fn table(rows: &[(&String, &SettingValue)]) -> Table {
+    let has_controllers = rows.iter().any(|(_, one)| !one.controllers.is_empty());
+    let mut table = match has_controllers {
+        true => Table::new(["SETTING", "BROKERS", "CONTROLLERS", "VALUE"]),
+        false => Table::new(["SETTING", "BROKERS", "VALUE"]),
+    };
+    for (setting, one) in rows {
+        let (setting, brokers, value) = (
+            json!(setting),
+            json!(one.brokers_without_controllers()),
+            json!(one.value),
+        );
+        match has_controllers {
+            true => table.row([setting, brokers, json!(one.controllers), value]),
+            false => table.row([setting, brokers, value]),
+        }
+    }
+    table
 }

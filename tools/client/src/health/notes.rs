@@ -135,7 +135,12 @@ fn of_difference(difference: &SettingDifference) -> Note {
         kind: "settings_differ",
         message: difference.to_string(),
         partitions: Vec::new(),
-        action: "give all brokers the same value; `ringlog config diff` lists all differences",
+        action: match difference.values.iter().all(|one| one.controllers.is_empty()) {
+            true => "give all brokers the same value; `ringlog config diff` lists all differences",
+            false => {
+                "give all brokers and controllers the same value; `ringlog config diff` lists all differences"
+            }
+        },
         details: json!(difference),
     }
 }

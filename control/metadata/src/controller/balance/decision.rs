@@ -41,8 +41,12 @@ impl Controller {
     }
 
     /// `auto.leader.rebalance.enable`. Without it, only operators and failures change leaders.
-    pub(super) fn changes_leaders(&self) -> bool {
-        self.config.cluster.leader_balance_interval_ms.is_some()
+    pub(super) fn changes_leaders(&self, image: &ClusterImage) -> bool {
+        self.settings(image)
+            .config
+            .cluster
+            .leader_balance_interval_ms
+            .is_some()
     }
 }
 

@@ -47,7 +47,7 @@ impl Controller {
                 }
             });
         }
-        if self.changes_leaders() {
+        if self.changes_leaders(image) {
             records.extend(self.elect_after_moves(&ended, image));
         }
         records.extend(self.raise_min_insync_replicas(&ended, image));
@@ -83,7 +83,8 @@ impl Controller {
             .iter()
             .filter(|(_, mark)| mark.goal == BalanceGoal::ReplicationFactor);
         let grown: BTreeSet<Uuid> = grown.map(|(key, _)| key.topic_id).lean_collect();
-        let raised = self.internal_topics.iter().filter_map(|internal| {
+        let settings = self.settings(image);
+        let raised = settings.internal_topics.iter().filter_map(|internal| {
             let topic = image.topic_by_name(internal.name)?;
             if !grown.contains(&topic.id) {
                 return None;

@@ -224,8 +224,11 @@ impl TopicSync<'_, '_> {
             return Ok(());
         }
         check_total(self.new_partition_count + missing)?;
-        self.controller
-            .check_schemas_partitions(&topic.name, source.partition_count as usize)?;
+        self.controller.check_schemas_partitions(
+            &topic.name,
+            source.partition_count as usize,
+            self.draft.image,
+        )?;
         let request = NewPartitions {
             name: source.name.clone(),
             count: source.partition_count,

@@ -174,7 +174,7 @@ fn an_internal_topic_uses_cordoned_brokers_only_if_it_needs_them() {
             .for_each(|id| order_decommission(&mut cluster, *id));
         auto_create(&mut cluster, InternalTopic::OFFSETS);
         assert_eq!(
-            InternalTopic::short_of_replicas(&cluster.controller.config, &cluster.image),
+            InternalTopic::short_of_replicas(&cluster.config, &cluster.image),
             []
         );
         brokers_of(&cluster, InternalTopic::OFFSETS)

@@ -44,7 +44,7 @@ impl Cluster {
     }
 
     fn digest(&self, token_id: &str) -> TokenDigest {
-        let key = TokenKey::of(&self.controller.config).expect("a key");
+        let key = TokenKey::of(&self.config).expect("a key");
         TokenDigest::of(&key.hmac(token_id))
     }
 

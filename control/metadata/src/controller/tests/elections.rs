@@ -109,8 +109,8 @@ fn leaders_return_to_preferred_replicas_automatically() {
     assert_eq!(cluster.shape("t", 0).0, Some(1));
     let mut cluster = unbalanced();
     cluster.alter(4, "1", &[]).expect("nothing to alter");
-    let mut config = (*cluster.controller.config).clone();
-    config.cluster.leader_balance_interval_ms = None;
+    let config = config_of("node.id=1\nauto.leader.rebalance.enable=false");
+    cluster.controller = Controller::new(&config, 1);
     cluster.liveness = Liveness::new(&config.cluster);
     cluster.liveness.took_over(cluster.now, &cluster.image, None);
     cluster.pass(301_000, &[1, 2]);

@@ -136,7 +136,7 @@ fn new_leaders_are_even_over_the_shards_of_the_best_rack() {
         Overrides::new(),
         Overrides::from([(RACKS.to_owned(), "x,c,a".to_owned())]),
     );
-    let leader_racks = LeaderRanking::read(&ConfigView::new(&cluster.controller.config, &none, &none), &own);
+    let leader_racks = LeaderRanking::read(&ConfigView::new(&cluster.config, &none, &none), &own);
     for shards in 1..=8 {
         let mut placement = Placement::new(&cluster.image, "t", &leader_racks, 5, shards);
         let mut counts: BTreeMap<(i32, usize), usize> = BTreeMap::new();

@@ -1,7 +1,6 @@
 //! Tests of the decider: requests against an image, with the expected answers and records. All decisions are
 //! replayed. This file has the cluster that they run on.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use reactor::Instant;
@@ -42,6 +41,7 @@ const CLUSTER: &str = "4L6g3nShT-eMCtK--X86sw";
 /// A cluster, as its controller sees it from request to request.
 struct Cluster {
     controller: Controller,
+    config: BrokerConfig,
     image: ClusterImage,
     next_offset: i64,
     seed: u64,
@@ -52,6 +52,12 @@ struct Cluster {
     token_index: TokenIndex,
 }
 
+fn config_of(properties: &str) -> BrokerConfig {
+    let mut settings = Settings::default();
+    settings.add_file(properties.as_bytes()).expect("properties");
+    BrokerConfig::from_settings(settings).expect("config").0
+}
+
 fn wall_clock(now: Instant) -> Timestamp {
     Timestamp(now.saturating_since(Instant::default()).as_millis() as i64)
 }
@@ -59,16 +65,14 @@ fn wall_clock(now: Instant) -> Timestamp {
 impl Cluster {
     /// Brokers 1 to `brokers`, registered and unfenced; the controller is broker 1.
     fn new(brokers: i32, properties: &str) -> Self {
-        let mut settings = Settings::default();
-        let properties = format!("node.id=1\n{properties}");
-        settings.add_file(properties.as_bytes()).expect("properties");
-        let (config, _) = BrokerConfig::from_settings(settings).expect("config");
+        let config = config_of(&format!("node.id=1\n{properties}"));
         let mut cluster = Cluster {
             now: Instant::from_nanos(1_000_000_000),
             liveness: Liveness::new(&config.cluster),
             mutation_quota: MutationQuota::default(),
             token_index: TokenIndex::default(),
-            controller: Controller::new(Arc::new(config), 1),
+            controller: Controller::new(&config, 1),
+            config,
             image: ClusterImage::empty(CLUSTER),
             next_offset: 0,
             seed: 1,
@@ -103,7 +107,7 @@ impl Cluster {
     }
 
     fn epoch(&self, id: i32) -> BrokerEpoch {
-        self.image.broker(BrokerId(id)).expect("registered").epoch
+        self.image.node(BrokerId(id)).expect("registered").epoch
     }
 
     fn is_active(&self, id: i32) -> bool {

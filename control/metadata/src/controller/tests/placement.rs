@@ -268,8 +268,7 @@ fn internal_topic_waits_for_voters_that_have_not_registered() {
 #[test]
 fn internal_topic_of_a_smaller_cluster_is_reported() {
     let mut cluster = Cluster::new(1, "");
-    let short =
-        |cluster: &Cluster| InternalTopic::short_of_replicas(&cluster.controller.config, &cluster.image);
+    let short = |cluster: &Cluster| InternalTopic::short_of_replicas(&cluster.config, &cluster.image);
     assert_eq!(first_transaction(&mut cluster), Some((1, "1".to_owned())));
     assert_eq!(short(&cluster), []);
     for id in 2..=4 {

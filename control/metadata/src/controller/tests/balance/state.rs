@@ -130,7 +130,7 @@ fn users_neither_see_nor_change_the_state() {
         .config(&ConfigResource::all_brokers())
         .expect("state");
     let none = Overrides::new();
-    let view = ConfigView::new(&cluster.controller.config, all_brokers, &none);
+    let view = ConfigView::new(&cluster.config, all_brokers, &none);
     assert!(view.describe_all_brokers(Detail::default()).is_empty());
     let rows = view.describe_broker(Detail::default());
     assert!(rows.iter().all(|row| !row.name.starts_with(BALANCE_STATE_PREFIX)));

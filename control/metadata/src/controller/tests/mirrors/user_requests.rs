@@ -54,11 +54,7 @@ fn describe_configs_shows_the_mark_and_no_link() {
     let cluster = linked(&["t"]);
     let overrides = |resource: ConfigResource| &**cluster.image.config(&resource).expect("configs");
     let none = Overrides::new();
-    let view = ConfigView::new(
-        &cluster.controller.config,
-        overrides(ConfigResource::all_brokers()),
-        &none,
-    );
+    let view = ConfigView::new(&cluster.config, overrides(ConfigResource::all_brokers()), &none);
     assert!(view.describe_all_brokers(Detail::default()).is_empty());
     let of_broker = view.describe_broker(Detail::default());
     assert!(
