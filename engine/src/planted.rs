@@ -323,6 +323,8 @@ types::planted_bugs! {
     OF_LEADER_CHANGES {
         /// An elected follower leads at once, although the old leader has records of `acks=1` that it lacks.
         TailNotTransferred,
+        /// A hand-over elects the follower whose link has broken, although the partition needs only its leader.
+        CutOffFollowerLeads,
     }
 
     /// The scenario `blind-broker` of clusters is a schedule for these.

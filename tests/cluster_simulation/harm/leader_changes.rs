@@ -46,9 +46,11 @@ enum Change {
     ElectionAcrossBrokenLink,
     /// The leader loses its link to the controller, which is also the next replica.
     CutFromController,
+    /// The partition has two replicas and needs one. The follower loses its link to the leader, which gets the blame.
+    BrokenLinkOfTwoReplicas,
 }
 
-const CHANGES: [Change; 9] = [
+const CHANGES: [Change; 10] = [
     Change::PreferredElection,
     Change::ElectionsInARow,
     Change::Demotion,
@@ -58,6 +60,7 @@ const CHANGES: [Change; 9] = [
     Change::BrokenLink,
     Change::ElectionAcrossBrokenLink,
     Change::CutFromController,
+    Change::BrokenLinkOfTwoReplicas,
 ];
 
 /// Seed 0 has each change once. The others have random ones, and other stores, shards and links.
@@ -155,6 +158,23 @@ impl Change {
                 cluster.cut(controller, others[0], Ways::Both);
                 steps::step(cluster, HANDED_OVER)
             }
+            Change::BrokenLinkOfTwoReplicas => {
+                let controller = steps::find_controller(cluster)?;
+                // In a tie, the controller blames the higher id.
+                let mut order = [leader, next, last];
+                order.sort_by_key(|index| (*index == controller, std::cmp::Reverse(*index)));
+                elect(cluster, order)?;
+                steps::step(cluster, SETTLE)?;
+                set_min_insync_replicas(cluster, "1")?;
+                reassign(cluster, &order[..2])?;
+                steps::step(cluster, SETTLE)?;
+                cluster.cut(order[1], order[0], Ways::Both);
+                steps::step(cluster, LINK_REPORTED + HANDED_OVER)?;
+                cluster.reunite();
+                reassign(cluster, &order)?;
+                await_isr(cluster, |_| true)?;
+                set_min_insync_replicas(cluster, "2")
+            }
             Change::BrokenLink | Change::ElectionAcrossBrokenLink => {
                 let controller = steps::find_controller(cluster)?;
                 let (blind, other) = if next == controller {
@@ -212,6 +232,14 @@ fn ask<R: Request + 'static>(cluster: &mut Cluster, request: R) -> Result<(), Vi
 fn reassign(cluster: &mut Cluster, replicas: &[usize]) -> Result<(), Violation> {
     let ids = replicas.iter().map(|index| *index as i32 + 1);
     ask(cluster, requests::reassignment(0, ids))
+}
+
+fn set_min_insync_replicas(cluster: &mut Cluster, count: &str) -> Result<(), Violation> {
+    let topic = ConfigResource::topic(crate::access::TOPIC);
+    ask(
+        cluster,
+        requests::config_change(&topic, &[("min.insync.replicas", Some(count))]),
+    )
 }
 
 fn elect(cluster: &mut Cluster, order: [usize; 3]) -> Result<(), Violation> {

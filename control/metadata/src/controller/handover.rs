@@ -90,11 +90,33 @@ fn relieve(
     if successors.len() >= change.required() && !planted::is(Bug::ImpairedStaysInSync) {
         change.isr.retain(|id| !is_impaired(id));
     }
-    if !is_impaired(&leader) {
+    let is_cut_off = |id: &BrokerId| broken.contains(&[*id, leader]);
+    let is_blamed = is_impaired(&leader) && image.broker(leader)?.impairment == Some(Impairment::LinkBroken);
+    let linked_count = |ids: &[BrokerId]| 1 + healthy(ids).iter().filter(|id| !is_cut_off(id)).count();
+    if is_blamed
+        && successors.iter().all(is_cut_off)
+        && image
+            .active_brokers()
+            .filter(|broker| is_cut_off(&broker.id))
+            .count()
+            == 1
+        && linked_count(&partition.replicas) >= change.required()
+        && !planted::is(Bug::CutOffFollowerLeads)
+    {
+        // Either end of a single link may have failed, and the partition can do without this follower. Timeline of the loss otherwise:
+        // the link breaks, the leader acknowledges `acks=1` for seconds, the follower is elected, and the leader truncates them.
+        change.isr.clone_from(&partition.isr);
+        if linked_count(&partition.isr) >= change.required() {
+            change
+                .isr
+                .retain(|id| *id == leader || !(is_cut_off(id) || is_impaired(id)));
+        }
+        successors.clear();
+    } else if !is_impaired(&leader) {
         successors.retain(|id| configs.is_demoted(leader) && !configs.is_demoted(*id));
     } else if healthy(&partition.replicas).len() < change.required() {
         successors.clear();
-    } else if successors.is_empty() && image.broker(leader)?.impairment == Some(Impairment::LinkBroken) {
+    } else if successors.is_empty() && is_blamed {
         // The leader has dropped its followers, and those that are eligible have every committed record. With a working link they
         // catch up first, which also keeps the records of `acks=1`.
         successors = healthy(&partition.eligible_leader_replicas);
@@ -104,7 +126,6 @@ fn relieve(
     }
     // A follower that does not reach the leader lacks the records of `acks=1` since its link broke. It leads only if the partition
     // would otherwise stay with an impaired leader.
-    let is_cut_off = |id: &BrokerId| broken.contains(&[*id, leader]);
     if !is_impaired(&leader) || !successors.iter().all(is_cut_off) {
         successors.retain(|id| !is_cut_off(id));
     }

@@ -151,6 +151,41 @@ fn a_follower_that_does_not_reach_its_leader_is_not_its_successor() {
     assert_eq!(cluster.shape("u", 0), (Some(3), vec![2, 3], vec![]));
 }
 
+/// Breaks in production: a partition with two replicas loses the records of `acks=1` of several seconds, although its leader could go on.
+#[test]
+fn a_single_broken_link_costs_the_follower_its_place_if_the_leader_suffices() {
+    for (cut_off, expected) in [(&[1][..], (Some(2), vec![2])), (&[1, 3], (Some(1), vec![1]))] {
+        let mut cluster = cluster();
+        let topic = with_config(by_hand("u", &[(0, &[2, 1])]), "min.insync.replicas", Some("1"));
+        cluster.create_one(topic).expect("created");
+        cluster.report_health(
+            5_000,
+            &Vec::from_iter(cut_off.iter().map(|id| (*id, misses(&[2])))),
+        );
+        assert_eq!(cluster.impaired(), [(2, LinkBroken)]);
+        let (leader, isr, _) = cluster.shape("u", 0);
+        assert_eq!(
+            (leader, isr),
+            expected,
+            "two broken links prove that the leader has failed"
+        );
+    }
+}
+
+#[test]
+fn a_cut_off_follower_does_not_lead_while_another_one_catches_up() {
+    let mut cluster = cluster();
+    cluster
+        .create_one(by_hand("u", &[(0, &[2, 1, 3])]))
+        .expect("created");
+    cluster.set_isr("u", 0, &[2, 1]);
+    cluster.report_health(5_000, &[(1, misses(&[2]))]);
+    assert_eq!(cluster.shape("u", 0), (Some(2), vec![2, 1], vec![]));
+    cluster.set_isr("u", 0, &[2, 1, 3]);
+    cluster.report_health(500, &[(1, misses(&[2]))]);
+    assert_eq!(cluster.shape("u", 0), (Some(3), vec![1, 3], vec![]));
+}
+
 #[test]
 fn a_demoted_leader_waits_for_a_successor_that_reaches_it() {
     let mut cluster = cluster();
