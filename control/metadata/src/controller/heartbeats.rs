@@ -8,6 +8,7 @@
 //! ```
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use super::brokers::change_of;
 use super::decider::{Context, Controller, Decision};
@@ -47,6 +48,12 @@ impl Controller {
         context
             .liveness
             .health_reported(now, broker, request.health.as_ref());
+        let isolation = context.liveness.isolation();
+        if !broker.is_dedicated_controller() {
+            isolation.broker_heard(now);
+        } else if let Some(age_ms) = request.broker_fetch_age_ms.filter(|_| broker.id != self.node_id) {
+            isolation.reported(now, broker.id, Duration::from_millis(age_ms));
+        }
         // The epoch may be slightly larger than the offset of the registration. Do not require an offset
         // beyond the log's end.
         let registered_at = broker.epoch.0.min(image.position().offset.0);

@@ -28,6 +28,7 @@ use types::{BrokerId, LeanCollect, Offset};
 use super::deposals::{LeadershipChange, UnreadChanges};
 use super::features::all_report_logs;
 use super::impairments::{Impairments, Link};
+use super::isolation::Isolation;
 use super::log_comparison::LogReports;
 use super::request::HealthReport;
 use super::settings::Settings;
@@ -153,6 +154,7 @@ pub struct Liveness {
     outage: BTreeSet<BrokerId>,
     log_reports: LogReports,
     impairments: Impairments,
+    isolation: Isolation,
     /// Runs from the first heartbeat on.
     handover: Timer,
     /// The offset of an image in which nothing is left to hand over to these brokers, while these links are broken.
@@ -178,6 +180,7 @@ impl Liveness {
             impairments: Impairments::new(timing),
             handover: Timer::every(Some(HANDOVER_EVERY_MS)),
             handed_over_at: None,
+            isolation: Isolation::default(),
             settings: None,
         }
     }
@@ -221,6 +224,8 @@ impl Liveness {
     ) {
         self.brokers.clear();
         self.impairments.forget();
+        self.isolation = Isolation::default();
+        self.isolation.broker_heard(now);
         self.outage.clear();
         self.log_reports = LogReports::default();
         self.last_event = Some(now);
@@ -317,6 +322,10 @@ impl Liveness {
                 .filter(|id| **id != own.id && responsive.contains(id));
             voters.is_empty() || electors.count() * 2 > voters.len()
         }
+    }
+
+    pub fn isolation(&mut self) -> &mut Isolation {
+        &mut self.isolation
     }
 
     pub(super) fn impairments(&mut self) -> &mut Impairments {

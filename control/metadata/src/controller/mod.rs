@@ -28,6 +28,7 @@ mod handover;
 mod heartbeats;
 mod impairments;
 mod internal_topics;
+mod isolation;
 mod leader_ranking;
 mod liveness;
 mod log_comparison;

@@ -218,6 +218,9 @@ pub struct BrokerHeartbeat {
     /// Earlier releases send none, and neither does a broker with `ringlog.handover.timeout.ms=0`.
     #[serde(default)]
     pub health: Option<HealthReport>,
+    /// How long ago a broker last asked this dedicated controller for the metadata log. Releases up to 0.6.0 send none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub broker_fetch_age_ms: Option<u64>,
 }
 
 /// A broker's measurements of its own disks and links.

@@ -170,6 +170,11 @@ impl Core {
             Event::SnapshotInstalled { id, voters } => self.snapshot_installed(now, id, voters),
             Event::SnapshotUnusable { id } => self.snapshot_unusable(now, id),
             Event::Suspect(epoch) => self.suspect(now, epoch),
+            Event::ResignFor(epoch, successor) => {
+                if epoch == self.epoch {
+                    self.resign_for(now, Some(successor));
+                }
+            }
             Event::Resign(epoch) => {
                 if epoch == self.epoch && self.is_leader() {
                     self.resign(now);

@@ -55,6 +55,8 @@ pub enum Event {
     Suspect(ControllerEpoch),
     /// Stop leading this epoch.
     Resign(ControllerEpoch),
+    /// Like [`Event::Resign`], and this voter campaigns first.
+    ResignFor(ControllerEpoch, BrokerId),
     Change {
         id: RequestId,
         change: VoterChange,

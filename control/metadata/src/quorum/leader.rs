@@ -494,6 +494,11 @@ impl Core {
 
     /// Stops leading, and tells the possible successors.
     pub(super) fn resign(&mut self, now: Instant) {
+        self.resign_for(now, None);
+    }
+
+    /// The successors campaign in the order of their logs' lengths, after the `preferred` one.
+    pub(super) fn resign_for(&mut self, now: Instant, preferred: Option<BrokerId>) {
         let mut successors: Vec<(Offset, ReplicaKey)> = match &self.role {
             Role::Leader(leading) => self
                 .other_voters()
@@ -504,7 +509,8 @@ impl Core {
                 .collect(),
             _ => return,
         };
-        successors.sort_by(|one, other| other.cmp(one));
+        let rank = |&(end, key): &(Offset, ReplicaKey)| (Some(key.id) == preferred, end, key);
+        successors.sort_by_key(|successor| std::cmp::Reverse(rank(successor)));
         let successors: Vec<ReplicaKey> = successors.into_iter().map(|(_, key)| key).collect();
         for voter in &successors {
             let request = Request::EndQuorumEpoch(EndQuorumEpoch {

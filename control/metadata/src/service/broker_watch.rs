@@ -22,10 +22,11 @@ use crate::controller::{
 use crate::delegation_token::TokenIndex;
 use crate::image::{BrokerImage, ClusterImage, Impairment};
 use crate::record::Record;
+use crate::store::MetaLog;
 use config::ClusterTiming;
 use types::BrokerId;
 
-const STALL_CHECK_EVERY: Duration = Duration::from_millis(100);
+const FITNESS_CHECK_EVERY: Duration = Duration::from_millis(100);
 
 pub(super) struct BrokerWatch {
     state: Rc<SharedState>,
@@ -180,28 +181,52 @@ impl BrokerWatch {
         }
     }
 
-    /// Resigns when this broker's disk stalls. A controller waits for its own metadata log and its own shards, so it could not hand
-    /// its partitions over. That wait also stops the runner, which is why this is a task of its own.
-    pub(super) async fn resign_if_stalled(self: Rc<Self>, session: Arc<Session>) {
+    /// Resigns when this node's disk stalls, or when the brokers reach only other voters. A controller waits for its own metadata log
+    /// and shards, so with a stalled disk it could not hand its partitions over. That wait also stops the runner, which is why this is
+    /// a task of its own.
+    pub(super) async fn resign_if_unfit(self: Rc<Self>, session: Arc<Session>) {
         loop {
             while self.state.leading().is_none() {
                 self.state.changed().notified().await;
             }
-            reactor::sleep(STALL_CHECK_EVERY).await;
-            if let Some(epoch) = self.state.leading()
-                && let Some(own) = self.state.image().node(self.state.me.id)
+            reactor::sleep(FITNESS_CHECK_EVERY).await;
+            let is_known = |epoch: &_| self.state.controller().is_some_and(|known| known.epoch == *epoch);
+            let Some(epoch) = self.state.leading().filter(is_known) else {
+                continue;
+            };
+            if let Some(own) = self.state.image().node(self.state.me.id)
                 && self.should_resign(own)
-                && self.state.controller().is_some_and(|known| known.epoch == epoch)
             {
                 tracing::warn!(
                     epoch = epoch.0,
-                    "this broker's disk stalls; resigning as the controller"
+                    "this {}'s disk stalls; resigning as the controller",
+                    own.role()
                 );
                 // A voter stores its resignation. That may block this thread, which then hears no verdict.
                 session.health().set_impairment(Some(Impairment::DiskStalled));
                 self.state.log().resign(epoch).await;
+            } else if let MetaLog::Quorum(log) = self.state.log()
+                && let Some(successor) = self.successor_if_isolated()
+            {
+                tracing::warn!(
+                    epoch = epoch.0,
+                    successor = successor.0,
+                    "brokers reach another controller, but not this one; resigning. Check the firewall and the address of its listener"
+                );
+                log.resign_for(epoch, successor);
             }
         }
+    }
+
+    fn successor_if_isolated(&self) -> Option<BrokerId> {
+        let mut liveness = self.liveness.borrow_mut();
+        // A broker that starts reads the whole log before its first heartbeat.
+        if let Some(at) = self.state.last_broker_fetch() {
+            liveness.isolation().broker_heard(at);
+        }
+        liveness
+            .isolation()
+            .successor(reactor::now(), &self.state.log().voters())
     }
 
     fn should_resign(&self, own: &BrokerImage) -> bool {

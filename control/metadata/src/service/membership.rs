@@ -419,6 +419,11 @@ impl Membership {
             clock_ms: Some(reactor::wall_ms()),
             offline_log_dirs: self.session.offline(),
             health: self.session.health().report(),
+            broker_fetch_age_ms: self
+                .state
+                .last_broker_fetch()
+                .filter(|_| self.state.image().is_dedicated_controller(self.state.me.id))
+                .map(|at| reactor::now().saturating_since(at).as_millis() as u64),
         })
     }
 

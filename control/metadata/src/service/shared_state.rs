@@ -109,6 +109,15 @@ impl SharedState {
         }
     }
 
+    /// When a broker last asked this member of a quorum for the metadata log.
+    pub(super) fn last_broker_fetch(&self) -> Option<Instant> {
+        let image = self.image();
+        match self.log() {
+            MetaLog::Quorum(log) => log.last_observer_fetch(&|id| !image.is_dedicated_controller(id)),
+            MetaLog::Embedded(_) | MetaLog::Shared(_) => None,
+        }
+    }
+
     pub(super) fn image(&self) -> Arc<ClusterImage> {
         self.image.borrow().clone()
     }

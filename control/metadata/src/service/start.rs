@@ -327,7 +327,7 @@ pub(super) async fn serve(
     if !is_alone {
         let state = runner.state.clone();
         reactor::spawn(async move { state.follow_controller().await }).detach();
-        reactor::spawn(runner.watch.clone().resign_if_stalled(runner.session.clone())).detach();
+        reactor::spawn(runner.watch.clone().resign_if_unfit(runner.session.clone())).detach();
         let is_prepared = runner.state.relocation.next().is_some();
         if is_prepared || !runner.state.log().is_local() {
             reactor::spawn(runner.watch.clone().ask_store()).detach();

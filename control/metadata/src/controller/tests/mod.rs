@@ -128,6 +128,7 @@ impl Cluster {
             clock_ms: None,
             offline_log_dirs: Vec::new(),
             health: Some(HealthReport::default()),
+            broker_fetch_age_ms: None,
         }
     }
 

@@ -192,3 +192,54 @@ fn leaders_stay_if_the_brokers_disable_their_rebalancing() {
         assert_eq!(cluster.shape("t", 0).0, Some(leader), "{file}");
     }
 }
+
+impl Cluster {
+    /// Lets time pass, in which only the nodes `alive` send heartbeats. That of controller 3 reports a broker's fetch at `asked_at`.
+    /// Returns the successor for which the controller would resign.
+    fn pass_asked(&mut self, ms: u64, alive: &[i32], asked_at: Instant) -> Option<BrokerId> {
+        for _ in 0..ms / 100 {
+            self.pass(100, alive);
+            let mut beat = self.beat(3);
+            beat.broker_fetch_age_ms = Some(self.now.saturating_since(asked_at).as_millis() as u64);
+            self.heartbeat(beat).expect("registered");
+        }
+        self.liveness.isolation().successor(self.now, &ids(&CONTROLLERS))
+    }
+}
+
+/// Breaks in production: a firewall rule is missing on the active controller's machine, and no consumer is served.
+#[test]
+fn a_controller_that_hears_no_broker_resigns_for_a_voter_that_brokers_reach() {
+    let mut cluster = of_files("", &[""; 3]);
+    cluster.pass(600, &CONTROLLERS);
+    let asked_at = cluster.now;
+    assert_eq!(cluster.pass_asked(900, &CONTROLLERS, asked_at), None);
+    assert_eq!(cluster.pass_asked(300, &CONTROLLERS, asked_at), Some(BrokerId(3)));
+    cluster.liveness.took_over(cluster.now, &cluster.image, None);
+    assert_eq!(
+        cluster.pass_asked(5_000, &CONTROLLERS, asked_at),
+        None,
+        "an old report"
+    );
+}
+
+/// Breaks in production: controllers depose each other while all brokers are down, or whenever one starts or is cut off.
+#[test]
+fn silence_alone_or_one_lost_broker_deposes_no_controller() {
+    let mut cluster = of_files("", &[""; 3]);
+    let last_start = cluster.now;
+    assert_eq!(cluster.pass_asked(60_000, &CONTROLLERS, last_start), None);
+
+    let asked_at = cluster.now;
+    assert_eq!(cluster.pass_asked(300, &CONTROLLERS, asked_at), None);
+    cluster.liveness.isolation().broker_heard(cluster.now);
+    assert_eq!(
+        cluster.pass_asked(5_000, &CONTROLLERS, asked_at),
+        None,
+        "it reads the log"
+    );
+
+    for _ in 0..5 {
+        assert_eq!(cluster.pass_asked(1_500, &[1, 2, 3, 4], cluster.now), None);
+    }
+}

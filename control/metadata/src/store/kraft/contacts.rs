@@ -2,7 +2,7 @@
 //! their own timers.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::time::Duration;
 
@@ -12,6 +12,9 @@ use types::{BrokerId, ControllerEpoch, Offset};
 use super::host::Host;
 use crate::quorum::{Event, NoAnswer, ReplicaState, Request, VoterSet};
 
+/// More than a cluster has dedicated controllers that are no voters, so that those cannot displace all brokers.
+const OBSERVERS_MAX: usize = 16;
+
 /// The last contact with each voter, derived from this replica's events.
 #[derive(Debug)]
 pub(super) struct Contacts {
@@ -20,6 +23,8 @@ pub(super) struct Contacts {
     /// A live voter is heard several times within this time.
     silence_timeout: Duration,
     known: RefCell<BTreeMap<BrokerId, Contact>>,
+    /// The latest fetches of observers, the newest last.
+    observers: RefCell<VecDeque<(BrokerId, Instant)>>,
 }
 
 #[derive(Copy, Clone, Debug, Default)]
@@ -54,6 +59,7 @@ impl Contacts {
             began: reactor::now(),
             silence_timeout: fetch_timeout * 2,
             known: RefCell::default(),
+            observers: RefCell::default(),
         }
     }
 
@@ -65,8 +71,21 @@ impl Contacts {
             Event::Unanswered { to, why, .. } => (*to, false, *why == NoAnswer::Refused),
             _ => return,
         };
-        // any node may send requests; remember only voters
         if voters.get(id).is_none() {
+            if matches!(
+                event,
+                Event::Asked {
+                    request: Request::Fetch(_) | Request::FetchSnapshot(_),
+                    ..
+                }
+            ) {
+                let mut observers = self.observers.borrow_mut();
+                observers.retain(|(known, _)| *known != id);
+                if observers.len() == OBSERVERS_MAX {
+                    observers.pop_front();
+                }
+                observers.push_back((id, now));
+            }
             return;
         }
         let mut known = self.known.borrow_mut();
@@ -75,6 +94,11 @@ impl Contacts {
         if is_heard {
             contact.heard_at = Some(now);
         }
+    }
+
+    pub(super) fn last_observer_fetch(&self, is_meant: &dyn Fn(BrokerId) -> bool) -> Option<Instant> {
+        let observers = self.observers.borrow();
+        observers.iter().rfind(|(id, _)| is_meant(*id)).map(|(_, at)| *at)
     }
 
     fn heard_at(&self, id: BrokerId) -> Option<Instant> {
@@ -217,6 +241,7 @@ mod tests {
             began: at(0),
             silence_timeout: Duration::from_secs(1),
             known: RefCell::default(),
+            observers: RefCell::default(),
         };
         let request = || {
             Request::EndQuorumEpoch(EndQuorumEpoch {

@@ -258,6 +258,16 @@ impl QuorumMetaLog {
         }
     }
 
+    /// Resigns, and lets `successor` campaign first.
+    pub fn resign_for(&self, epoch: ControllerEpoch, successor: BrokerId) {
+        self.host().step(Event::ResignFor(epoch, successor));
+    }
+
+    /// When one of these observers last asked this replica for the log. A follower is asked only by those that seek the leader.
+    pub fn last_observer_fetch(&self, is_meant: &dyn Fn(BrokerId) -> bool) -> Option<reactor::Instant> {
+        self.host().contacts.last_observer_fetch(is_meant)
+    }
+
     pub async fn append(&self, epoch: ControllerEpoch, records: &[Record]) -> Result<Appended, AppendError> {
         let host = self.host();
         let had_space = self.fits(0, HANDOVER_BYTES);
