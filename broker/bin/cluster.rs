@@ -1,9 +1,10 @@
-//! `ringlog cluster`: the actions of the crate `cli`, and the one that opens a broker's directories.
+//! `ringlog cluster`: the actions of the crate `cli`, and those that open a broker's directories.
 
 use clap::{Args, Subcommand};
 
 use crate::error::CommandError;
 use crate::rebuild_quorum::RebuildQuorum;
+use crate::restore_store::RestoreStore;
 
 /// Show and administer the cluster: brokers, leaders, disks, features.
 #[derive(Debug, Args)]
@@ -18,6 +19,8 @@ enum Action {
     Running(cli::ClusterAction),
     /// Rebuild a metadata quorum from one remaining voter, after most voters have lost their disks.
     RebuildQuorum(RebuildQuorum),
+    /// Write a broker's copy of the metadata to an empty etcd or ZooKeeper, after that store has lost its data.
+    RestoreStore(RestoreStore),
 }
 
 impl Cluster {
@@ -25,6 +28,7 @@ impl Cluster {
         match self.action {
             Action::Running(action) => Ok(action.run()?),
             Action::RebuildQuorum(action) => action.run(),
+            Action::RestoreStore(action) => action.run(),
         }
     }
 }

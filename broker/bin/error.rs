@@ -15,6 +15,8 @@ pub enum CommandError {
     #[error("{0}")]
     Survivor(#[from] metadata::store::kraft::SurvivorError),
     #[error("{0}")]
+    SavedImage(#[from] metadata::store::shared::SavedImageError),
+    #[error("{0}")]
     Watchdog(#[from] ringlog::watchdog::WatchdogError),
     #[error("cannot run {program:?}: {source}")]
     Exec {

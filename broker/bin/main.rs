@@ -18,8 +18,10 @@ mod manual;
 mod other_voters;
 mod overview;
 mod rebuild_quorum;
+mod restore_store;
 mod serve;
 mod shared_flags;
+mod stopped_broker;
 mod watchdog;
 
 use error::CommandError;

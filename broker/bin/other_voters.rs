@@ -79,7 +79,7 @@ pub(super) fn objections(
     })
 }
 
-async fn accepts_connections(endpoint: &Endpoint) -> bool {
+pub(super) async fn accepts_connections(endpoint: &Endpoint) -> bool {
     let Ok(addresses) = reactor::resolve(&endpoint.host, endpoint.port).await else {
         return false;
     };

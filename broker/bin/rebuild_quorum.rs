@@ -2,12 +2,11 @@
 //! it starts a new, empty cluster instead.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use clap::Args;
 use cli::{CliError, output};
-use config::StoreUrl;
-use config::{BrokerConfig, Settings};
+use config::{BrokerConfig, StoreUrl};
 use metadata::image::{ClusterImage, PartitionImage};
 use metadata::quorum::{ReplicaKey, Voter, VoterSet};
 use metadata::store::kraft::{Survivor, derived_cluster_id};
@@ -19,6 +18,7 @@ use types::{BrokerId, LeanCollect, UuidText};
 
 use super::other_voters::{Objection, objections};
 use crate::error::CommandError;
+use crate::stopped_broker::StoppedBroker;
 
 /// Most partitions that are listed by name.
 const NAMED_MAX: usize = 20;
@@ -27,18 +27,8 @@ const NAMED_MAX: usize = 20;
 /// would be lost.
 #[derive(Debug, Args)]
 pub struct RebuildQuorum {
-    /// The broker's server.properties, if it has one.
-    #[arg(long, value_name = "FILE")]
-    config: Option<PathBuf>,
-    /// The broker's data directory.
-    #[arg(long, value_name = "DIR")]
-    data_dir: Option<PathBuf>,
-    /// The broker's --store: quorum://ID@HOST:PORT,...
-    #[arg(long, value_name = "STORE")]
-    store: Option<String>,
-    /// The broker's id, if its data directory does not have it.
-    #[arg(long, value_name = "N")]
-    node_id: Option<i32>,
+    #[command(flatten)]
+    broker: StoppedBroker,
     /// Brokers whose disks are lost [default: all other voters].
     #[arg(long, value_name = "ID,...", value_delimiter = ',')]
     lost: Option<Vec<i32>>,
@@ -58,7 +48,7 @@ pub struct RebuildQuorum {
 
 impl RebuildQuorum {
     pub fn run(self) -> Result<(), CommandError> {
-        let config = log_dirs::adopt_node_id(self.broker_config()?).map_err(ServeError::from)?;
+        let config = self.broker.config()?;
         let StoreUrl::Quorum(listed) = &config.store else {
             let text =
                 "this command needs a quorum of brokers: pass the broker's --store quorum://ID@HOST:PORT,...";
@@ -178,33 +168,6 @@ impl RebuildQuorum {
             || report.to_text(self.confirm),
         );
         Ok(())
-    }
-
-    fn broker_config(&self) -> Result<BrokerConfig, CommandError> {
-        let mut settings = Settings::default();
-        if let Some(path) = &self.config {
-            let content = std::fs::read(path).map_err(|source| CliError::File {
-                path: path.clone(),
-                source,
-            })?;
-            settings.add_file(&content)?;
-        }
-        let flags = [
-            (
-                "--data-dir",
-                self.data_dir.as_ref().map(|dir| dir.display().to_string()),
-            ),
-            ("--node-id", self.node_id.map(|id| id.to_string())),
-            ("--store", self.store.clone()),
-        ];
-        for (flag, value) in flags {
-            if let Some(value) = value {
-                settings.add_flag(flag, &value)?;
-            }
-        }
-        settings.resolve(&config::Environment::of_process(reactor::disk::read))?;
-        log_dirs::excuse_earlier_release(&mut settings);
-        Ok(BrokerConfig::for_directory(settings, &log_dirs::use_before_move)?.0)
     }
 }
 
@@ -344,10 +307,12 @@ mod tests {
 
     fn confirmed(dir: &Path, found: bool) -> RebuildQuorum {
         RebuildQuorum {
-            config: None,
-            data_dir: Some(dir.to_owned()),
-            store: Some("quorum://1@127.0.0.1:9192".to_owned()),
-            node_id: Some(1),
+            broker: StoppedBroker {
+                data_dir: Some(dir.to_owned()),
+                store: Some("quorum://1@127.0.0.1:9192".to_owned()),
+                node_id: Some(1),
+                ..StoppedBroker::default()
+            },
             lost: None,
             found,
             confirm: true,

@@ -363,6 +363,18 @@ types::planted_bugs! {
         MoveNotSought,
     }
 
+    /// The scenario `store-mistakes` of clusters finds these.
+    OF_STORE_MISTAKES {
+        /// Each broker writes the metadata to the store that it reaches at the agreed address.
+        StoreKnownByAddress,
+        /// A broker leads in its previous store, without asking whether the cluster has moved.
+        LeadsWithoutAsking,
+        /// Brokers switch to a store without reading the metadata back from it.
+        CopyNotReadBack,
+        /// A broker of a shared store stops without a copy of the metadata on its disk.
+        ImageNotSaved,
+    }
+
     /// The scenario `late-witness` of clusters is a schedule for these.
     OF_LATE_WITNESS {
         /// After a crash of all replicas, a log that no other one confirms leads within seconds.

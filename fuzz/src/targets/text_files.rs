@@ -1,12 +1,12 @@
 //! The small text files: offset checkpoints and their topic ids, `partition.metadata`, `meta.properties`,
-//! `quorum-state`, `metadata.store`, and the names of files and directories. Parsed or rejected. A parsed file encodes
-//! to an equivalent one.
+//! `quorum-state`, `metadata.store`, a saved image, and the names of files and directories. Parsed or rejected. A parsed file
+//! encodes to an equivalent one.
 
 use engine::directory::{DirName, MetaProperties, OffsetCheckpoint, encode_topic_ids, parse_topic_ids};
 use engine::log::file_name::FileName;
 use engine::log::partition_metadata;
 use metadata::store::kraft::{encode_election_state, parse_election_state};
-use metadata::store::shared::Position;
+use metadata::store::shared::{Position, SavedImage};
 
 pub fn run(bytes: &[u8]) {
     if let Ok(checkpoint) = OffsetCheckpoint::parse(bytes) {
@@ -32,6 +32,7 @@ pub fn run(bytes: &[u8]) {
         let again = encode_election_state(&state).expect("in memory");
         assert_eq!(parse_election_state(&again).ok(), Some(state));
     }
+    let _parsed_or_rejected = SavedImage::decode(bytes);
     let Ok(text) = std::str::from_utf8(bytes) else {
         return;
     };

@@ -94,8 +94,8 @@ pub use response::{
 };
 pub use roles::unregister_controller;
 pub(crate) use roles::{check_roles, stand_in};
-pub use store_move::{FirstVoter, StoreCommand, StoreMove, has_log_ended, last_move};
-pub(crate) use store_move::{brokers_without_moves, continuation, ends_log};
+pub use store_move::{FirstVoter, StoreCommand, StoreMove, Upload, has_log_ended, last_move};
+pub(crate) use store_move::{brokers_without_moves, continuation, ends_log, first_epoch_after};
 pub(crate) use tiering::bucket_needed;
 pub use tiering::{REMOTE_VERSION_FEATURE, least_new_producer_id, serves_tiering};
 pub use topic_name::validate as validate_topic_name;

@@ -5,7 +5,7 @@
 
 use config::STORE_MOVED;
 use serde::{Deserialize, Serialize};
-use types::{BrokerId, ControllerEpoch, DirectoryId, ErrorCode, StoreAction};
+use types::{BrokerId, ControllerEpoch, DirectoryId, ErrorCode, Offset, StoreAction};
 use uuid::Uuid;
 
 use super::config_state;
@@ -36,14 +36,35 @@ pub enum StoreCommand {
 pub struct StoreMove {
     pub from: String,
     pub to: String,
-    /// The next store's address, and the brokers that have checked it. Only they import the log, and only there. Timeline otherwise: a
-    /// broker returns with an outdated address, or after that store was emptied. It imports the log again, and leads a second cluster.
+    /// The next store's address, and the brokers that have checked it. Without an `upload`, only they write the metadata, and only there.
     pub address: String,
     pub importers: Vec<BrokerId>,
+    /// `None` for a quorum, and from release 0.6.0, whose brokers write the metadata after the end of the log.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upload: Option<Upload>,
     /// The offset of this record. The controller sets it.
     pub offset: i64,
     /// The voters if the next store is a quorum.
     pub voters: Vec<FirstVoter>,
+}
+
+/// The snapshot that the controller writes to etcd or ZooKeeper before it ends the log. Only the store that holds it continues the log.
+///
+/// Timeline otherwise: one address leads to several stores, or to one that was emptied. Each broker writes the metadata to the store
+/// that it reaches, and leads a cluster of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Upload {
+    /// Random. It also names the marker by which the brokers prove that they reach the same store.
+    pub id: Uuid,
+    /// The id of the log in the next store.
+    pub log_id: Uuid,
+}
+
+impl StoreMove {
+    /// The offset at which the next store continues: behind the two records that end the log.
+    pub fn next_offset(&self) -> Offset {
+        Offset(self.offset.saturating_add(2))
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,8 +92,13 @@ pub(crate) fn ends_log(record: &Record) -> bool {
 /// The record and the position that turn the image of an ended log into the first one of the next store. All brokers compute the same.
 pub(crate) fn continuation(ended: &ClusterImage) -> (Record, MetadataPosition) {
     let MetadataPosition { offset, epoch } = ended.position();
-    let epoch = ControllerEpoch(epoch.0.saturating_add(EPOCHS_LEFT_OUT));
+    let epoch = first_epoch_after(epoch);
     (ended_level(0), MetadataPosition { offset, epoch })
+}
+
+/// The epoch in which a store continues a log whose last record has `epoch`.
+pub(crate) fn first_epoch_after(epoch: ControllerEpoch) -> ControllerEpoch {
+    ControllerEpoch(epoch.0.saturating_add(EPOCHS_LEFT_OUT))
 }
 
 /// The registered brokers whose release cannot move. One that is down would return, ignore the end, and lead the old log.

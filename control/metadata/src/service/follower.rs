@@ -1,6 +1,9 @@
 //! Following the metadata log: applies the records of other controllers to this broker's image.
 
+use std::pin::pin;
 use std::sync::Arc;
+
+use futures_util::future::{Either, select};
 
 use super::port::ServiceFault;
 use super::replay::READ_BYTES;
@@ -39,13 +42,20 @@ impl Runner {
             self.snapshots.wait().await;
         }
         self.snapshots.forget();
-        if self.seen.has_ended() {
-            let delta = relocation
-                .continue_log(&state, &mut self.seen, has_ended_log)
-                .await?;
-            self.publish_image(delta).await;
-        } else if let Some((_, next)) = relocation.next() {
-            relocation.join(next.config.kind(), Some(&state)).await?;
+        let moved = async {
+            if self.seen.has_ended() {
+                let delta = relocation
+                    .continue_log(&state, &mut self.seen, has_ended_log)
+                    .await?;
+                self.publish_image(delta).await;
+            } else if let Some((_, next)) = relocation.next() {
+                relocation.join(next.config.kind(), Some(&state)).await?;
+            }
+            Ok::<(), ServiceFault>(())
+        };
+        // The next store may be lost. The next start continues the move.
+        if let Either::Left((moved, _)) = select(Box::pin(moved), pin!(state.stopped())).await {
+            moved?;
         }
         Ok(true)
     }

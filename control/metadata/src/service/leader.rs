@@ -12,7 +12,7 @@ use super::log_writes::Obstacle;
 use super::port::{Call, CallError, Decided, Outcome, ServiceFault};
 use super::probe;
 use super::runner::{Ended, Predecessor, Runner};
-use crate::controller::{ApiError, LeadershipChange, Response, has_log_ended};
+use crate::controller::{ApiError, LeadershipChange, Request, Response, has_log_ended};
 use crate::image::{ClusterImage, Delta, MetadataPosition};
 use crate::record::{AbortTransactionRecord, Record};
 use crate::store::{AppendError, Appended, Plan};
@@ -254,6 +254,21 @@ impl Runner {
         calls: Vec<Call>,
     ) -> Result<Option<Ended>, ServiceFault> {
         let group = self.decide(calls);
+        if has_log_ended(&group.image)
+            && !group.plan.is_empty()
+            && let Err(why) = self.state.relocation.upload(&group.image, epoch).await
+        {
+            tracing::warn!(
+                why,
+                "the next store has not taken the metadata; it stays in this one"
+            );
+            let text = format!("The next store has not taken the metadata, so nothing has changed: {why}");
+            fail(
+                group.answers,
+                &ApiError::new(ErrorCode::KafkaStorageError, text).into(),
+            );
+            return Ok(None);
+        }
         self.finish(epoch, group).await
     }
 
@@ -306,8 +321,9 @@ impl Runner {
             answers: Vec::with_capacity(calls.len()),
         };
         for call in calls {
-            // The next store's controller decides the calls behind the end of the log.
-            if has_log_ended(&group.image) && !planted::is(Bug::EndedLogIsLed) {
+            // The next store's controller decides the calls behind the end of the log. The end itself may fail, so it is decided alone.
+            let is_over = has_log_ended(&group.image) && !planted::is(Bug::EndedLogIsLed);
+            if is_over || (matches!(call.request, Request::Store(_)) && !group.answers.is_empty()) {
                 self.queue.push(call);
                 continue;
             }

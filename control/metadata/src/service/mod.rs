@@ -13,7 +13,7 @@
 //!
 //! Read in this order: `Runner` (following, campaigns), `leader`, `call_router`, `membership`
 //! (this broker's registration and heartbeats), `broker_watch` (liveness of all brokers, at the controller),
-//! `store_watch` (whether the store answers), `relocation` (the move to another store).
+//! `store_watch` (whether the store answers), `relocation` and `missed_move` (the move to another store).
 //!
 //! Bounds: each shard's mailbox, the queue, the group taken from it, and the calls forwarded to another
 //! broker. A full mailbox rejects a call at once ([`CallError::Busy`]).
@@ -25,11 +25,13 @@ mod elections;
 mod follower;
 mod health;
 mod heartbeat_times;
+mod last_copy;
 mod leader;
 mod log_reader;
 mod log_writes;
 mod membership;
 mod metrics;
+mod missed_move;
 mod orphan;
 mod peers;
 mod port;
@@ -59,6 +61,7 @@ pub use membership::Registration;
 pub use metrics::ControlMetrics;
 pub use peers::{ControlNetwork, OpenNetwork, Peer, PeerError, Peers};
 pub use port::{CallError, ControllerHandle, ControllerPort, ServiceFault};
+pub use probe::control_endpoint;
 pub use relocation::NextStore;
 pub use remote::{RemoteCalls, RemoteConnection};
 pub use runner::Publish;

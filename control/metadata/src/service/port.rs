@@ -67,7 +67,7 @@ pub enum ServiceFault {
     )]
     Moved { from: &'static str, to: String },
     #[error(
-        "the cluster's metadata has moved to {0}, while this broker waited for the previous store. Start it again, and it follows"
+        "the cluster's metadata has moved to {0}, while this broker used the previous store. Start it again, and it follows"
     )]
     LeftBehind(&'static str),
     /// The broker's directory is new.

@@ -1,39 +1,30 @@
 //! Takes this broker to the next store when the metadata log has ended (ADR 20).
 //!
-//! A broker usually reads the end itself, and gives the next store its first image. One that was down or cut off may never read it,
-//! because the previous store is gone. That broker asks the next store, or the voters, whether the cluster has moved.
+//! A broker usually reads the end itself. One that was down or cut off may never read it: see [`super::missed_move`].
 
 use std::cell::Cell;
-use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use config::Endpoint;
-use engine::planted::{self, Bug};
-use futures_util::future::{Either, select};
-use types::Offset;
+use types::ControllerEpoch;
 
 use super::follower::cannot_follow;
+use super::last_copy;
 use super::log_writes::Obstacle;
 use super::peers::Peers;
 use super::port::ServiceFault;
 use super::replay::Replayed;
 use super::shared_state::SharedState;
-use super::store_survey;
 use crate::controller::{continuation, last_move};
-use crate::image::Delta;
-use crate::store::{Member, Opened, SnapshotId, StoreConfig, Successor};
+use crate::image::{ClusterImage, Delta, MetadataPosition};
+use crate::store::{Beginning, Member, OpenError, Opened, StoreConfig, Successor};
 
-/// The time that the last controller gets to import the log for all. The others then try after a random part of it.
+/// The time that the last controller gets to continue the log for all. The others then try after a random part of it.
 const HOLD_OFF: Duration = Duration::from_millis(400);
-/// Pause after the next store has rejected the log.
+/// Pause after the next store has failed.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// How often a broker without its store or its session asks whether the cluster has moved.
-const ASK_EVERY: Duration = Duration::from_millis(250);
-/// How long a broker that was left behind may wait for a read or an append of the previous store, which may never answer.
-const FOLLOW_TIMEOUT: Duration = Duration::from_secs(2);
-/// How often a starting broker asks. The first pause outlasts the sessions that the previous store has granted.
-const ASK_AT_START_EVERY: Duration = Duration::from_secs(3);
+/// Keeps the log readable after a night without the next store.
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Messages leave out the default of `ringlog.store.prefix`.
 const DEFAULT_PREFIX: &str = "/ringlog";
@@ -60,12 +51,12 @@ pub(super) struct Relocation {
     next: Option<(String, Successor)>,
     /// An earlier process has moved already, and the configuration still names both stores.
     had_moved: bool,
-    is_switching: Cell<bool>,
+    pub(super) is_switching: Cell<bool>,
     has_moved: Cell<bool>,
     /// The cluster has moved without this broker.
-    is_left_behind: Cell<bool>,
-    cluster_id: Option<String>,
-    peers: Option<Rc<dyn Peers>>,
+    pub(super) is_left_behind: Cell<bool>,
+    pub(super) cluster_id: Option<String>,
+    pub(super) peers: Option<Rc<dyn Peers>>,
 }
 
 impl Relocation {
@@ -122,6 +113,22 @@ impl Relocation {
             .ok_or(ServiceFault::Moved { from, to })
     }
 
+    /// For the controller that is about to end the log with `ended`, in this epoch: writes the metadata to the next store. If that
+    /// fails, the log does not end.
+    pub(super) async fn upload(&self, ended: &ClusterImage, epoch: ControllerEpoch) -> Result<(), String> {
+        let Some(last) = last_move(ended).filter(|last| last.upload.is_some()) else {
+            return Ok(());
+        };
+        let Some((_, next)) = self.next().filter(|(address, _)| *address == last.address) else {
+            return Err("the controller has another ringlog.store.next".to_owned());
+        };
+        let offset = ended.position().offset;
+        let (record, position) = continuation(&ended.clone().at(MetadataPosition { offset, epoch }));
+        let (first, _) = ended.apply(&[record]).map_err(|error| error.to_string())?;
+        let uploaded = next.upload(&first.at(position)).await;
+        uploaded.map_err(|error| error.to_string())
+    }
+
     /// Continues the log that ends with `seen` in the next store. Returns the change of the image.
     pub(super) async fn continue_log(
         &self,
@@ -131,15 +138,12 @@ impl Relocation {
     ) -> Result<Delta, ServiceFault> {
         let last =
             last_move(&seen.image).ok_or_else(|| cannot_follow("the log has ended without a successor"))?;
-        let (to, is_meant) = (
-            last.to,
-            self.next().is_some_and(|(address, _)| *address == last.address),
-        );
-        let may_import = is_meant && last.importers.contains(&state.me.id);
-        let successor = self.successor(&to)?;
+        let is_meant = self.next().is_some_and(|(address, _)| *address == last.address);
+        let may_upload = is_meant && last.importers.contains(&state.me.id);
+        let successor = self.successor(&last.to)?;
         tracing::info!(
             offset = seen.next.0,
-            to,
+            to = last.to,
             "the metadata log has ended in this store"
         );
         let (record, position) = continuation(&seen.image);
@@ -149,118 +153,78 @@ impl Relocation {
             true => Duration::ZERO,
             false => HOLD_OFF + HOLD_OFF.mul_f64((reactor::random_u64() % 1000) as f64 / 1000.0),
         };
-        let log_writes = state.metrics().log_writes();
-        log_writes.set(Obstacle::Move, Some(&format!("the metadata is moving to {to}")));
-        let mut said = String::new();
-        let first = loop {
-            match successor.prepare(&image, hold_off, may_import).await {
-                Ok(first) => break first,
-                Err(error) => {
-                    let reason = format!("the metadata cannot move to {to}: {error}");
-                    log_writes.set(Obstacle::Move, Some(&reason));
-                    if reason != said {
-                        tracing::error!(%error, to, "the next store does not take the metadata; retrying");
-                        said = reason;
-                    }
-                    reactor::sleep(RETRY_PAUSE).await;
-                }
-            }
-        };
-        self.switch(successor, first, Some(state)).await?;
-        log_writes.set(Obstacle::Move, None);
+        let log_id = last.upload.map(|upload| upload.log_id);
+        let saved = last_copy::save(&successor.config, log_id, &state.me, image.clone());
+        let begin = async || successor.begin(&image, hold_off, may_upload).await;
+        let (beginning, ()) =
+            futures_util::future::join(until_done(&last.to, Some(state), begin), saved).await;
+        self.switch(successor, beginning, Some(state)).await?;
         seen.image = image;
         Ok(delta)
     }
 
     /// Opens the store of this kind, which the cluster has reached without this broker.
     pub(super) async fn join(&self, kind: &str, state: Option<&SharedState>) -> Result<Opened, ServiceFault> {
-        self.switch(self.successor(kind)?, None, state).await
+        let (successor, cluster_id) = (
+            self.successor(kind)?,
+            self.cluster_id.as_deref().unwrap_or_default(),
+        );
+        self.is_switching.set(true);
+        let beginning = until_done(kind, state, async || successor.join(cluster_id).await).await;
+        self.switch(successor, beginning, state).await
     }
 
     async fn switch(
         &self,
         successor: &Successor,
-        first: Option<(SnapshotId, Vec<u8>)>,
+        beginning: Beginning,
         state: Option<&SharedState>,
     ) -> Result<Opened, ServiceFault> {
         self.is_switching.set(true);
         state.inspect(|state| state.log().close());
-        let opened = successor.open(first).await.map_err(cannot_follow)?;
+        let opened = successor.open(beginning).await.map_err(cannot_follow)?;
         self.has_moved.set(true);
         self.is_left_behind.set(false);
-        state.inspect(|state| state.replace_log(opened.log.clone()));
+        if let Some(state) = state {
+            state.replace_log(opened.log.clone());
+            state.metrics().log_writes().set(Obstacle::Move, None);
+        }
         tracing::info!(
             store = self.store().kind(),
             "this broker uses the next metadata store"
         );
         Ok(opened)
     }
+}
 
-    /// For a start: waits for the previous store, or returns the kind of store to which the cluster has moved after `known`.
-    pub(super) async fn unless_moved<T>(
-        &self,
-        known: Offset,
-        waiting: impl Future<Output = T>,
-    ) -> Result<T, String> {
-        let moved = async {
-            loop {
-                reactor::sleep(ASK_AT_START_EVERY).await;
-                if let Some(kind) = self.find(known).await {
-                    return kind;
-                }
-            }
+/// Repeats `step` until the store of the kind `to` lets it succeed, and tells operators why it does not.
+async fn until_done(
+    to: &str,
+    state: Option<&SharedState>,
+    step: impl AsyncFn() -> Result<Beginning, OpenError>,
+) -> Beginning {
+    let report = |reason: &str| {
+        if let Some(state) = state {
+            state.metrics().start_waits_for("the next metadata store");
+            state.metrics().log_writes().set(Obstacle::Move, Some(reason));
+        }
+    };
+    report(&format!("the metadata is moving to {to}"));
+    let mut log_at = reactor::now();
+    loop {
+        let error = match step().await {
+            Ok(beginning) => return beginning,
+            Err(error) => error,
         };
-        match select(pin!(waiting), pin!(moved)).await {
-            Either::Left((ended, _)) => Ok(ended),
-            Either::Right((kind, _)) => Err(kind),
+        let reason = format!(
+            "the metadata cannot move to {to}: {error}. Check ringlog.store.next; if that store is lost, `ringlog cluster \
+             restore-store` writes the metadata to another one"
+        );
+        report(&reason);
+        if reactor::now() >= log_at {
+            tracing::error!(reason, "waiting for the next store");
+            log_at = reactor::now() + LOG_INTERVAL;
         }
-    }
-
-    /// Runs beside a broker that is prepared for a move. Resolves only if the broker must restart to follow it.
-    pub(super) async fn watch(state: &SharedState) -> ServiceFault {
-        let own = &state.relocation;
-        while let Some((_, next)) = own.next() {
-            reactor::sleep(ASK_EVERY).await;
-            let has_lost_store = state.metrics().log_writes().refusal().is_some();
-            let kind = next.config.kind();
-            if (has_lost_store || !state.session.is_live(reactor::now()))
-                && own.find(state.offset()).await.as_deref() == Some(kind)
-                && own.next().is_some()
-            {
-                own.is_left_behind.set(true);
-                state.changed().notify_waiters();
-                reactor::sleep(FOLLOW_TIMEOUT).await;
-                if own.next().is_some() && !own.is_switching.get() {
-                    return ServiceFault::LeftBehind(kind);
-                }
-            }
-        }
-        std::future::pending().await
-    }
-
-    /// The kind of store to which the cluster has moved after `known`, if that can be proved now.
-    pub(super) async fn find(&self, known: Offset) -> Option<String> {
-        let cluster_id = self.cluster_id.as_deref()?;
-        if planted::is(Bug::MoveNotSought) {
-            return None;
-        }
-        let next = self.next().map(|(_, next)| next);
-        if let Some(next) = next
-            && reactor::timeout(ASK_AT_START_EVERY, next.is_active_after(cluster_id, known)).await == Ok(true)
-        {
-            return Some(next.config.kind().to_owned());
-        }
-        let stores = [self.store()].into_iter().chain(next.map(|next| &next.config));
-        let voters: Vec<Endpoint> = stores.flat_map(StoreConfig::voter_endpoints).collect();
-        let peers = self.peers.as_deref()?;
-        let asked = voters.iter().map(|voter| store_survey::ask(peers, voter, false));
-        // Only a session proves that the other broker's store has a controller.
-        let answers = reactor::join_all(asked).await.into_iter().flatten();
-        let mut moved = answers.filter(|other| other.has_session && other.cluster_id == cluster_id);
-        moved.find_map(|other| {
-            let last = other.last_move?;
-            let is_later = last.to == other.store && last.to != self.store().kind() && last.offset >= known.0;
-            is_later.then_some(last.to)
-        })
+        reactor::sleep(RETRY_PAUSE).await;
     }
 }

@@ -11,6 +11,7 @@ use super::peers::Peers;
 use super::port::{Call, CallError, Outcome};
 use super::probe;
 use super::shared_state::SharedState;
+use super::store_survey::{self, Check};
 use super::wire::{Question, Reply};
 use crate::controller::{Request, unregister_controller};
 use types::BrokerId;
@@ -97,9 +98,10 @@ impl RemoteConnection {
                 broker_id: self.calls.state.me.id,
                 incarnation_id: self.calls.state.me.incarnation_id,
             },
-            Ok(Question::Store { with_check }) => Reply::Store(Box::new(
-                super::store_survey::answer(&self.calls.state, with_check).await,
-            )),
+            Ok(Question::Store { with_check, marker }) => {
+                let check = with_check.then_some(Check { marker });
+                Reply::Store(Box::new(store_survey::answer(&self.calls.state, check).await))
+            }
             Ok(Question::Decide(request)) => {
                 if let Request::BrokerHeartbeat(heartbeat) = &*request {
                     self.broker.set(Some(heartbeat.broker_id));

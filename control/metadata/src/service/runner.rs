@@ -18,6 +18,7 @@ use reactor::Instant;
 
 use super::broker_watch::BrokerWatch;
 use super::call_router::CallRouter;
+use super::missed_move;
 use super::peers::Peers;
 use super::port::ServiceFault;
 use super::pre_vote;
@@ -246,6 +247,11 @@ impl Runner {
         }
         Box::pin(async move {
             reactor::sleep(hold_off).await;
+            if !missed_move::may_lead(&state).await {
+                return Err(LeadError::Unavailable(
+                    "the metadata has moved to the next store".to_owned(),
+                ));
+            }
             if let Some(peers) = peers
                 && !pre_vote::may_campaign(&state, &*peers, session).await
                 && let Some(controller) = state.controller()

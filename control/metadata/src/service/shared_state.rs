@@ -251,6 +251,9 @@ impl SharedState {
             let changed = self.of_log(async |log| log.refusal_changed(seen.as_deref()).await);
             seen = changed.await.flatten();
             self.metrics.log_writes().set(Obstacle::Refused, seen.as_deref());
+            if seen.is_some() {
+                super::last_copy::save_current(self).await;
+            }
         }
     }
 

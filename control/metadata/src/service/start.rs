@@ -16,9 +16,11 @@ use types::{BrokerEpoch, Offset};
 use super::admission::{self, AdmissionError};
 use super::broker_watch::BrokerWatch;
 use super::call_router::CallRouter;
+use super::last_copy;
 use super::log_reader::{self, LogReader};
 use super::membership::{Membership, PREDECESSOR_SESSIONS, Registration};
 use super::metrics::ControlMetrics;
+use super::missed_move::{self, Known};
 use super::peers::{OpenNetwork, Peers};
 use super::port::{Call, CallError, ControllerPort, ServiceFault};
 use super::predecessor;
@@ -190,17 +192,19 @@ pub(super) async fn prepare(
     let mut store_watch = StoreWatch::new(config.metrics.clone(), config.store.endpoints());
     let relocation = Relocation::new(config.store, config.next_store, &member, peers.clone());
     let opening = store_watch.while_opening(MetaLog::open(relocation.store(), &member));
-    let Opened { log, cluster_id } = match relocation.unless_moved(Offset::ZERO, opening).await {
+    let known = Known {
+        reached: relocation.store().followed_end(),
+        ..Known::default()
+    };
+    let Opened { log, cluster_id } = match missed_move::unless_moved(&relocation, known, opening).await {
         Ok(Ok(opened)) => opened,
-        // An operator may have deleted the previous store's keys.
-        Ok(Err(
-            error @ OpenError::WentBack {
-                found: Offset::ZERO, ..
-            },
-        )) => match relocation.find(Offset::ZERO).await {
-            Some(kind) => relocation.join(&kind, None).await?,
-            None => return Err(error.into()),
-        },
+        // An operator may have deleted the previous store's keys, or restored them from a backup.
+        Ok(Err(error @ (OpenError::WentBack { .. } | OpenError::OtherLog { .. }))) => {
+            match missed_move::find(&relocation, known).await {
+                Some(kind) => relocation.join(&kind, None).await?,
+                None => return Err(error.into()),
+            }
+        }
         Ok(Err(error)) => return Err(error.into()),
         Err(kind) => relocation.join(&kind, None).await?,
     };
@@ -288,11 +292,11 @@ pub(super) async fn prepare(
 async fn read_log(state: &SharedState, cluster_id: String) -> Result<Replayed, StartError> {
     loop {
         let log = state.log();
-        match state
-            .relocation
-            .unless_moved(log.start_offset(), log.caught_up())
-            .await
-        {
+        let known = Known {
+            since: log.start_offset(),
+            ..Known::default()
+        };
+        match missed_move::unless_moved(&state.relocation, known, log.caught_up()).await {
             Ok(caught_up) => caught_up.map_err(|fault| ServiceFault::from(AppendError::from(fault)))?,
             Err(kind) => {
                 state.relocation.join(&kind, Some(state)).await?;
@@ -300,10 +304,13 @@ async fn read_log(state: &SharedState, cluster_id: String) -> Result<Replayed, S
             }
         }
         let mut seen = replay(&log, log.learned_cluster_id().as_ref().unwrap_or(&cluster_id)).await?;
-        if !seen.has_ended() {
+        if seen.has_ended() {
+            state.relocation.continue_log(state, &mut seen, false).await?;
+        } else if let Some(kind) = missed_move::find_before_leading(state, &seen.image).await {
+            state.relocation.join(&kind, Some(state)).await?;
+        } else {
             return Ok(seen);
         }
-        state.relocation.continue_log(state, &mut seen, false).await?;
     }
 }
 
@@ -324,6 +331,8 @@ pub(super) async fn serve(
     let is_alone = runner.is_alone;
     let state = runner.state.clone();
     reactor::spawn(async move { state.follow_refusals().await }).detach();
+    let state = runner.state.clone();
+    reactor::spawn(async move { last_copy::expire(&state).await }).detach();
     if !is_alone {
         let state = runner.state.clone();
         reactor::spawn(async move { state.follow_controller().await }).detach();
@@ -335,7 +344,7 @@ pub(super) async fn serve(
     }
     let member = membership.clone();
     let superseded = Box::pin(async move {
-        let (superseded, left_behind) = (member.superseded(), Relocation::watch(&member.state));
+        let (superseded, left_behind) = (member.superseded(), missed_move::watch(&member.state));
         select(pin!(superseded), pin!(left_behind)).await.factor_first().0
     });
     reactor::spawn(async move {
@@ -372,11 +381,11 @@ pub(super) async fn serve(
     })
     .detach();
     let state = runner.state.clone();
-    let timed_out = async move {
+    let timed_out = async {
         state.stopped().await;
         reactor::sleep(STOP_TIMEOUT).await;
     };
-    match select(Box::pin(runner.run()), select(superseded, Box::pin(timed_out))).await {
+    let ended = match select(Box::pin(runner.run()), select(superseded, Box::pin(timed_out))).await {
         Either::Left((ended, _)) => ended,
         Either::Right((Either::Left((fault, _)), _)) => Err(fault),
         // An append may be under way. Its callers got `Undecided`; the next start reads from the log whether
@@ -385,7 +394,9 @@ pub(super) async fn serve(
             tracing::warn!("stopped without an answer from the store");
             Ok(())
         }
-    }
+    };
+    last_copy::save_current(&state).await;
+    ended
 }
 
 /// How long a stopping broker waits for a store that does not answer, such as a quorum whose other voters are

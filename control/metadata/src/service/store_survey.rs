@@ -22,7 +22,6 @@ use crate::store::StoreConfig;
 
 /// How long a broker tries its next store. A client of ZooKeeper may need seconds to find a server.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(4);
-const CHECK_AGAIN_AFTER: Duration = Duration::from_millis(100);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// One broker's answer.
@@ -43,23 +42,28 @@ pub(super) struct MemberStore {
     obstacle: Option<String>,
 }
 
-/// This broker's answer. `with_check` tries the next store.
-pub(super) async fn answer(state: &SharedState, with_check: bool) -> MemberStore {
-    let (image, relocation) = (state.image(), &state.relocation);
+/// Asks a broker to try its next store.
+#[derive(Clone, Copy)]
+pub(super) struct Check {
+    /// The operator's broker has written it to a shared store.
+    pub(super) marker: Option<Uuid>,
+}
+
+/// This broker's answer.
+pub(super) async fn answer(state: &SharedState, check: Option<Check>) -> MemberStore {
+    let (image, relocation, with_check) = (state.image(), &state.relocation, check.is_some());
     let mut obstacle = None;
-    if let Some((_, next)) = relocation.next().filter(|_| with_check) {
-        obstacle = Some("it does not answer".to_owned());
+    if let Some(((_, next), Check { marker })) = relocation.next().zip(check) {
         let checked = async {
-            while let Err(error) = next.check(&image).await {
-                obstacle = Some(error.to_string());
-                if !error.is_unavailable() {
-                    return;
-                }
-                reactor::sleep(CHECK_AGAIN_AFTER).await;
-            }
-            obstacle = None;
+            next.check(&image, marker)
+                .await
+                .map_err(|error| error.to_string())?;
+            check_voters(state, &image, &next.config).await
         };
-        let _done_or_late = reactor::timeout(CHECK_TIMEOUT, checked).await;
+        let checked = reactor::timeout(CHECK_TIMEOUT, checked).await;
+        obstacle = checked
+            .unwrap_or_else(|_| Err("it does not answer".to_owned()))
+            .err();
     }
     MemberStore {
         cluster_id: image.cluster_id().to_owned(),
@@ -75,13 +79,40 @@ pub(super) async fn answer(state: &SharedState, with_check: bool) -> MemberStore
     }
 }
 
+/// Connects to each voter of a next quorum as this broker would after the move, and expects the voter's registered process there.
+async fn check_voters(state: &SharedState, image: &ClusterImage, next: &StoreConfig) -> Result<(), String> {
+    let (StoreConfig::Quorum(quorum), Some(peers)) = (next, state.relocation.peers.as_deref()) else {
+        return Ok(());
+    };
+    // Behind NAT, a machine may be unable to reach its own public address. Then the other brokers try it.
+    let is_alone = image
+        .nodes()
+        .values()
+        .all(|node| node.id == state.me.id || node.fenced);
+    let voters = quorum
+        .voters
+        .iter()
+        .filter(|voter| is_alone || voter.key.id != state.me.id);
+    let reached = voters.map(async |voter| {
+        let (id, at) = (voter.key.id, &voter.endpoint);
+        let expected = image.node(id).map(|node| node.incarnation_id);
+        match ask(peers, at, None).await {
+            Some(found) if Some(found.incarnation_id) == expected => Ok(()),
+            Some(_) => Err(format!("another process than voter {id} answers at {at}")),
+            None => Err(format!("voter {id} does not answer at {at}")),
+        }
+    });
+    reactor::join_all(reached).await.into_iter().collect()
+}
+
 /// `None` without an answer, and from an earlier release.
-pub(super) async fn ask(peers: &dyn Peers, at: &Endpoint, with_check: bool) -> Option<MemberStore> {
+pub(super) async fn ask(peers: &dyn Peers, at: &Endpoint, check: Option<Check>) -> Option<MemberStore> {
+    let (with_check, marker) = (check.is_some(), check.and_then(|check| check.marker));
     let peer = reactor::timeout(ANSWER_TIMEOUT, peers.connect(at))
         .await
         .ok()?
         .ok()?;
-    let asked = peer.ask(Question::Store { with_check }.encode());
+    let asked = peer.ask(Question::Store { with_check, marker }.encode());
     let timeout = ANSWER_TIMEOUT + CHECK_TIMEOUT * u32::from(with_check);
     match Reply::decode(&reactor::timeout(timeout, asked).await.ok()?.ok()?) {
         Ok(Reply::Store(answer)) => Some(*answer),
@@ -98,10 +129,18 @@ pub(super) async fn run(
     action: StoreAction,
 ) -> Result<StoreStatus, CallError> {
     let (image, peers, with_check) = (state.image(), router.peers(), action != StoreAction::Status);
+    let own_next = state.relocation.next().filter(|_| with_check);
+    let marked = match own_next {
+        Some((_, next)) => next.mark(&image).await,
+        None => Ok(None),
+    };
+    let upload = marked.as_ref().ok().copied().flatten();
+    let marker = upload.map(|upload| upload.id);
+    let check = (with_check && marked.is_ok()).then_some(Check { marker });
     let asked = image.nodes().values().map(async |broker| {
         let answer = match (&peers, control_endpoint(broker)) {
-            _ if broker.id == state.me.id => Some(answer(state, with_check).await),
-            (Some(peers), Some(endpoint)) => ask(&**peers, &endpoint, with_check).await,
+            _ if broker.id == state.me.id => Some(answer(state, check).await),
+            (Some(peers), Some(endpoint)) => ask(&**peers, &endpoint, check).await,
             _ => None,
         };
         (
@@ -110,15 +149,24 @@ pub(super) async fn run(
         )
     });
     let answers = reactor::join_all(asked).await;
+    if let Some(((_, next), marker)) = own_next.zip(marker) {
+        next.unmark(image.cluster_id(), marker).await;
+    }
     let mut status = status(state, &answers);
     // Without a next store there is nothing to do. So the command can be repeated.
     let Some(address) = status.next().filter(|_| with_check).map(str::to_owned) else {
         return Ok(status);
     };
     status.obstacles = obstacles(&image, &answers, &address);
-    let Some((_, next)) = state.relocation.next() else {
+    let Some((own_address, next)) = own_next else {
         return Ok(status);
     };
+    if let Err(error) = marked {
+        let own = state.me.id;
+        status
+            .obstacles
+            .push(format!("broker {own} cannot use {own_address}: {error}"));
+    }
     let voters = first_voters(&next.config, &answers, &mut status.obstacles);
     if action == StoreAction::Move && status.obstacles.is_empty() {
         let prepared = || {
@@ -132,6 +180,7 @@ pub(super) async fn run(
             to: next.config.kind().to_owned(),
             address: address.clone(),
             importers: prepared().map(|(id, _)| id).collect(),
+            upload,
             offset: 0,
             voters,
         };

@@ -17,7 +17,12 @@ pub(super) enum Question {
     /// Asks whether the member misses the controller of this epoch, too. Releases up to 0.4.0 do not understand it.
     Suspects(ControllerEpoch),
     /// Asks for the stores of the member. Releases up to 0.5.0 do not understand it.
-    Store { with_check: bool },
+    Store {
+        with_check: bool,
+        /// The marker that the member must find in its next store. Release 0.6.0 ignores it.
+        #[serde(default)]
+        marker: Option<Uuid>,
+    },
     /// A request to the active controller.
     Decide(Box<Request>),
 }

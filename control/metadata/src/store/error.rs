@@ -152,12 +152,12 @@ pub enum OpenError {
     #[error(
         "the store's metadata log ends at {found}, but this broker has seen it reach {own}: the store was \
          restored from a backup, or lost acknowledged records. Continuing would lose the changes in \
-         between"
+         between. See \"Restore a lost store\" in docs/operate/disaster-recovery.md"
     )]
     WentBack { own: Offset, found: Offset },
     #[error(
         "the store's metadata log is not the one that this broker followed up to {own}: the store was \
-         created again, or has another history"
+         created again, or has another history. See \"Restore a lost store\" in docs/operate/disaster-recovery.md"
     )]
     OtherLog { own: Offset },
     #[error(
@@ -171,14 +171,20 @@ pub enum OpenError {
     #[error("{0}")]
     Store(StoreError),
     #[error(
-        "the store has a log of this cluster that has not ended: if no broker uses it, delete the keys of that prefix"
+        "the store has another log of this cluster, which brokers may use: choose another store, or another ringlog.store.prefix"
     )]
     InUse,
     #[error(
-        "no broker has written the metadata there, and this one must not: it was away during the move, or has another \
-         ringlog.store.next than the brokers had. If they run, give it the address of their store"
+        "the store does not hold the metadata of this move: it was emptied, or it is not the store that the move has written to"
     )]
     NotImported,
+    #[error(
+        "{0} leads to another store than the first broker has reached: every address must lead every broker to the same cluster of \
+         servers"
+    )]
+    NotSameStore(String),
+    #[error("at {at}, {error}")]
+    Server { at: Endpoint, error: StoreError },
     #[error("the first snapshot of the next store: {0}")]
     FirstSnapshot(AppendError),
     #[error("the store's snapshot {name} is incomplete: {what}")]
@@ -186,11 +192,6 @@ pub enum OpenError {
 }
 
 impl OpenError {
-    /// Whether the store has not answered, so that a retry may succeed.
-    pub(crate) fn is_unavailable(&self) -> bool {
-        matches!(self, OpenError::Store(StoreError::Unavailable(_)))
-    }
-
     /// Adds the remedy if this is damage in the files of a quorum's member, which are in `dir`.
     pub(super) fn of_voter(self, id: BrokerId, dir: &Path) -> OpenError {
         let is_damage = match &self {

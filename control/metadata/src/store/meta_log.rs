@@ -84,7 +84,7 @@ impl StoreConfig {
         }
     }
 
-    pub(super) fn dir(&self) -> Option<&Path> {
+    pub(crate) fn dir(&self) -> Option<&Path> {
         match self {
             StoreConfig::Embedded { dir } | StoreConfig::Quorum(QuorumConfig { dir, .. }) => Some(dir),
             #[allow(unreachable_patterns, reason = "a build may have no other store")]
@@ -107,7 +107,7 @@ impl StoreConfig {
 
     /// Starts the client of a shared store.
     #[cfg_attr(not(feature = "simulation"), allow(unused_variables))]
-    pub(super) fn connect(&self, member: &Member) -> Result<Option<Store>, OpenError> {
+    pub(super) fn connect(&self, member: BrokerId) -> Result<Option<Store>, OpenError> {
         Ok(match self {
             StoreConfig::Embedded { .. } | StoreConfig::Quorum(_) => None,
             #[cfg(feature = "etcd")]
@@ -118,8 +118,28 @@ impl StoreConfig {
                 Some(Store::ZooKeeper(store))
             }
             #[cfg(feature = "simulation")]
-            StoreConfig::Memory { cluster, .. } => Some(Store::Memory(cluster.client(member.id.0))),
+            StoreConfig::Memory { cluster, .. } => Some(Store::Memory(cluster.client(member.0))),
         })
+    }
+
+    /// The same store through one of its [`StoreConfig::endpoints`].
+    #[cfg_attr(not(any(feature = "etcd", feature = "zookeeper")), allow(unused_variables))]
+    pub(super) fn through(&self, endpoint: &Endpoint) -> StoreConfig {
+        let mut config = self.clone();
+        match &mut config {
+            #[cfg(feature = "etcd")]
+            StoreConfig::Etcd { etcd, .. } => etcd.endpoints = vec![endpoint.clone()],
+            #[cfg(feature = "zookeeper")]
+            StoreConfig::ZooKeeper { zookeeper, .. } => zookeeper.endpoints = vec![endpoint.clone()],
+            _ => {}
+        }
+        config
+    }
+
+    /// The end of a shared store's log, as far as the data directory has followed it. 0 if that is unknown.
+    pub(crate) fn followed_end(&self) -> Offset {
+        let position = self.dir().and_then(|dir| shared::Position::load(dir).ok()?);
+        position.map_or(Offset::ZERO, |position| position.end_offset)
     }
 
     /// The control listeners of the voters that the configuration names.
@@ -242,7 +262,7 @@ impl MetaLog {
     /// Opens the store, repairs what a crash left, and registers `member` for as long as this handle lives.
     /// Waits for a store on other machines. Also returns the cluster's id; a new cluster gets its id here.
     pub async fn open(config: &StoreConfig, member: &Member) -> Result<Opened, OpenError> {
-        MetaLog::open_with(config, config.connect(member)?, member).await
+        MetaLog::open_with(config, config.connect(member.id)?, member).await
     }
 
     /// `client` is the result of [`StoreConfig::connect`].

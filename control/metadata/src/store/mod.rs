@@ -8,6 +8,7 @@ mod batch;
 mod cluster_secret;
 pub mod embedded;
 mod error;
+pub mod kept;
 pub mod kraft;
 pub mod kv;
 mod meta_log;
@@ -25,3 +26,4 @@ pub use meta_log::{
 };
 pub use plan::{BATCH_BYTES_MAX, Plan, RecordTooLarge};
 pub use successor::Successor;
+pub(crate) use switch::Beginning;

@@ -1,24 +1,26 @@
 //! The store that continues the metadata log after a move.
 
 use std::cell::OnceCell;
+use std::ops::Range;
 use std::time::Duration;
 
 use config::Endpoint;
 use engine::planted::{self, Bug};
 use types::{Offset, Timestamp};
+use uuid::Uuid;
 
 use super::embedded::snapshot;
 use super::error::OpenError;
 use super::kraft;
 use super::kv::Store;
 use super::meta_log::{Member, MetaLog, Opened, SnapshotId, StoreConfig};
-use super::shared::Import;
-use super::switch;
-use crate::controller::last_move;
+use super::shared::{FirstSnapshot, Import, new_id, snapshot_name};
+use super::switch::{self, Beginning};
+use crate::controller::{Upload, last_move};
 use crate::image::ClusterImage;
 use crate::quorum::{ReplicaKey, Voter, VoterSet};
 
-/// How often a broker looks whether another one has imported the log.
+/// How often a broker looks whether another one has continued the log.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 pub struct Successor {
@@ -40,7 +42,7 @@ impl Successor {
     /// `None` for a quorum.
     fn import<'a>(&'a self, cluster_id: &'a str) -> Result<Option<Import<'a>>, OpenError> {
         if self.client.get().is_none()
-            && let Some(store) = self.config.connect(&self.member)?
+            && let Some(store) = self.config.connect(self.member.id)?
         {
             let _first = self.client.set(store);
         }
@@ -48,57 +50,118 @@ impl Successor {
         Ok(shared.map(|(store, config)| Import::new(store, config, cluster_id)))
     }
 
-    /// Tries whether this broker could write `image` to the store.
-    pub async fn check(&self, image: &ClusterImage) -> Result<(), OpenError> {
+    /// Writes the marker by which all brokers recognise a shared store. `None` for a quorum.
+    pub async fn mark(&self, image: &ClusterImage) -> Result<Option<Upload>, OpenError> {
         match self.import(image.cluster_id())? {
-            Some(import) => import.check(self.member.id, image.position().offset.next()).await,
-            None => Ok(()),
+            Some(import) => import.mark(image.position().offset.next()).await.map(Some),
+            None => Ok(None),
         }
     }
 
-    /// Whether etcd or ZooKeeper has the cluster's log now, and has got it after `offset`.
-    pub async fn is_active_after(&self, cluster_id: &str, offset: Offset) -> bool {
-        match self.import(cluster_id) {
-            Ok(Some(import)) => import.is_active_after(offset).await.unwrap_or(false),
-            Ok(None) | Err(_) => false,
+    pub async fn unmark(&self, cluster_id: &str, marker: Uuid) {
+        if let Ok(Some(import)) = self.import(cluster_id) {
+            import.unmark(marker).await;
         }
     }
 
-    /// Gives the store its first image. In a shared store, another broker gets `hold_off` to do that for all; without
-    /// `may_import`, it has to. A replica of a quorum writes its own: the result is that snapshot, for [`Successor::open`].
-    pub async fn prepare(
+    /// Tries whether each address of a shared store leads to the one with `marker`, and whether this broker could write `image` to it.
+    pub async fn check(&self, image: &ClusterImage, marker: Option<Uuid>) -> Result<(), OpenError> {
+        let Some(import) = self.import(image.cluster_id())? else {
+            return Ok(());
+        };
+        if let Some(marker) = marker.filter(|_| !planted::is(Bug::StoreKnownByAddress)) {
+            let endpoints = self.config.endpoints();
+            if endpoints.len() > 1 {
+                let found = endpoints
+                    .iter()
+                    .map(|at| self.find_marker(at, image.cluster_id(), marker));
+                reactor::join_all(found)
+                    .await
+                    .into_iter()
+                    .try_for_each(|found| found)?;
+            } else if !import.has_marker(marker).await? {
+                return Err(OpenError::NotSameStore("its address".to_owned()));
+            }
+        }
+        import.check(self.member.id, image.position().offset.next()).await
+    }
+
+    /// With a client of its own, because a client chooses among its addresses by itself.
+    async fn find_marker(&self, at: &Endpoint, cluster_id: &str, marker: Uuid) -> Result<(), OpenError> {
+        let single = Successor::new(self.config.through(at), self.member.clone());
+        let Some(import) = single.import(cluster_id)? else {
+            return Ok(());
+        };
+        match import.has_marker(marker).await {
+            Ok(true) => Ok(()),
+            Ok(false) => Err(OpenError::NotSameStore(at.to_string())),
+            Err(OpenError::Store(error)) => Err(OpenError::Server {
+                at: at.clone(),
+                error,
+            }),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The offsets of the cluster's log in etcd or ZooKeeper, if it has moved there and is in use. `None` also without an answer.
+    pub async fn active_log(&self, cluster_id: &str) -> Option<Range<Offset>> {
+        self.import(cluster_id).ok()??.active_log().await.ok()?
+    }
+
+    /// Writes the next store's first image to a shared store, and reads it back. The controller does that before it ends the log.
+    pub async fn upload(&self, first: &ClusterImage) -> Result<(), OpenError> {
+        let Some((import, uploaded)) = self.import(first.cluster_id())?.zip(uploaded(first)) else {
+            return Ok(());
+        };
+        import.upload(&uploaded, &encode(first).await?).await
+    }
+
+    /// Continues the log in the next store with its `first` image. In a shared store, another broker gets `hold_off` to do that for all.
+    /// If the move is one of release 0.6.0, the store lacks the image, and only a broker that `may_upload` writes it.
+    pub async fn begin(
         &self,
         first: &ClusterImage,
         hold_off: Duration,
-        may_import: bool,
-    ) -> Result<Option<(SnapshotId, Vec<u8>)>, OpenError> {
-        let position = first.position();
-        let id = SnapshotId {
-            end_offset: position.offset.next(),
-            epoch: position.epoch,
-        };
+        may_upload: bool,
+    ) -> Result<Beginning, OpenError> {
+        let id = id_of(first);
         let Some(import) = self.import(first.cluster_id())? else {
-            return Ok(Some((id, encode(id, first).await?)));
+            return Ok(Beginning::Snapshot(id, encode(first).await?));
         };
         let deadline = reactor::now() + hold_off;
-        while reactor::now() < deadline {
-            if import.is_done(id.end_offset).await? && !planted::is(Bug::ImportReplacesLog) {
-                return Ok(None);
+        while !import.is_done(id.end_offset).await? || planted::is(Bug::ImportReplacesLog) {
+            if reactor::now() < deadline {
+                reactor::sleep(LOOK_EVERY).await;
+                continue;
             }
-            reactor::sleep(LOOK_EVERY).await;
+            let snapshot = match uploaded(first).filter(|_| !planted::is(Bug::StoreKnownByAddress)) {
+                Some(uploaded) => uploaded,
+                None if may_upload => {
+                    let (name, log_id) = (snapshot_name(id, new_id()), None);
+                    let own = FirstSnapshot { id, name, log_id };
+                    import.upload(&own, &encode(first).await?).await?;
+                    own
+                }
+                None => return Err(OpenError::NotImported),
+            };
+            import.begin(&snapshot, self.member.secret.bytes()).await?;
+            break;
         }
-        if !may_import {
-            return Err(OpenError::NotImported);
+        self.join(first.cluster_id()).await
+    }
+
+    /// For a store in which the log has continued already.
+    pub async fn join(&self, cluster_id: &str) -> Result<Beginning, OpenError> {
+        match self.import(cluster_id)? {
+            Some(import) => import.read_back().await.map(Beginning::Position),
+            None => Ok(Beginning::EmptyReplica),
         }
-        let bytes = encode(id, first).await?;
-        import.run(id, &bytes, &self.member.secret).await?;
-        Ok(None)
     }
 
     /// Switches the data directory, whose previous log is closed, and opens the store.
-    pub async fn open(&self, first: Option<(SnapshotId, Vec<u8>)>) -> Result<Opened, OpenError> {
+    pub async fn open(&self, beginning: Beginning) -> Result<Opened, OpenError> {
         if let Some(dir) = self.config.dir() {
-            switch::commit(dir, self.config.kind(), first).map_err(|source| OpenError::Io {
+            switch::commit(dir, self.config.kind(), beginning).map_err(|source| OpenError::Io {
                 operation: "switching the store",
                 path: dir.to_owned(),
                 source,
@@ -113,7 +176,27 @@ impl Successor {
     }
 }
 
-async fn encode(id: SnapshotId, first: &ClusterImage) -> Result<Vec<u8>, OpenError> {
+fn id_of(first: &ClusterImage) -> SnapshotId {
+    let position = first.position();
+    SnapshotId {
+        end_offset: position.offset.next(),
+        epoch: position.epoch,
+    }
+}
+
+/// The snapshot that the controller writes before it ends the log. Its name does not depend on the offset that the end then gets.
+fn uploaded(first: &ClusterImage) -> Option<FirstSnapshot> {
+    let (id, last) = (id_of(first), last_move(first)?);
+    let (upload, end_offset) = (last.upload?, Offset(last.offset));
+    Some(FirstSnapshot {
+        id,
+        name: snapshot_name(SnapshotId { end_offset, ..id }, upload.id),
+        log_id: Some(upload.log_id),
+    })
+}
+
+async fn encode(first: &ClusterImage) -> Result<Vec<u8>, OpenError> {
+    let id = id_of(first);
     let voters = last_move(first).into_iter().flat_map(|last| last.voters);
     let voters = VoterSet::new(voters.map(|voter| Voter {
         key: ReplicaKey::new(voter.id, voter.directory),

@@ -2,7 +2,7 @@
 
 use types::{BrokerId, Offset};
 
-use crate::store::kv::KeyRange;
+use crate::store::kv::{KeyRange, KeyValue};
 
 /// All keys have a common prefix, without a `/` at its end.
 #[derive(Clone, Debug)]
@@ -72,14 +72,21 @@ impl Keys {
         format!("{}/moved", self.prefix)
     }
 
-    /// Exists while a broker tries whether it may write.
-    pub(super) fn move_check(&self, id: BrokerId) -> String {
-        format!("{}/move_check-{}", self.prefix, id.0)
+    /// Exists during the check of a move. `name` is a broker's id, or the id of the check's marker.
+    pub(super) fn move_check(&self, name: impl std::fmt::Display) -> String {
+        format!("{}/move_check-{name}", self.prefix)
     }
 
-    pub(super) fn is_move_check(&self, key: &str) -> bool {
-        key.strip_prefix(&self.prefix)
-            .is_some_and(|name| name.starts_with("/move_check-"))
+    pub(super) fn move_checks(&self) -> KeyRange {
+        KeyRange {
+            from: self.move_check(""),
+            to: format!("{}/move_check.", self.prefix),
+        }
+    }
+
+    /// Whether another program may have written the key, in a prefix without a cluster id. ZooKeeper's folders have no value.
+    pub(super) fn is_foreign(&self, found: &KeyValue) -> bool {
+        !found.value.is_empty() && !self.move_checks().contains(&found.key)
     }
 
     pub(super) fn snapshot_head(&self) -> String {

@@ -245,6 +245,10 @@ impl StoreMetaLog {
         ends_there && Epochs::decode(&epochs.value).is_ok_and(|epochs| epochs.current() == epoch)
     }
 
+    pub(crate) fn log_id(&self) -> uuid::Uuid {
+        self.shared().state.borrow().log_id
+    }
+
     /// The store's name in messages.
     pub fn store_name(&self) -> &'static str {
         self.shared().store.name()

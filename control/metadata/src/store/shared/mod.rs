@@ -10,6 +10,7 @@
 //! PREFIX/log_head                      the log's id and next offset; each append changes it
 //! PREFIX/moved                         the offset at which this log has continued that of another store
 //! PREFIX/move_check-N                  exists while member N tests whether it may write, before a move
+//! PREFIX/move_check-ID                 exists while the members prove that they reach the same store, before a move
 //! PREFIX/snap_head                     the current snapshot, and the start of the log
 //! PREFIX/snap/NAME-CHUNK               a snapshot's bytes in pieces
 //! ```
@@ -44,15 +45,19 @@ mod open;
 mod outage;
 mod position;
 mod registration;
+mod saved_image;
 mod secret;
 mod snapshot;
 mod value;
 mod write;
 
 pub(super) use entry::VALUE_BYTES_MAX;
-pub(super) use import::Import;
+pub(super) use import::{FirstSnapshot, Import};
 pub use log::StoreMetaLog;
 pub use open::SharedConfig;
+pub(super) use open::new_id;
 pub use position::Position;
 pub(super) use position::{FILE as POSITION_FILE, recorded_store};
+pub use saved_image::{SavedImage, SavedImageError};
+pub(super) use snapshot::snapshot_name;
 pub use value::ValueError;

@@ -21,6 +21,7 @@ use super::value::{self, Epochs, Head, SnapshotHead};
 use crate::store::error::OpenError;
 use crate::store::kv::{KeyRange, KeyValue, Order, Outcome, Rejection, Step, Store, StoreError, Transaction};
 use crate::store::meta_log::Member;
+use crate::store::switch;
 
 /// Settings for all kinds of shared stores.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +35,7 @@ pub struct SharedConfig {
 }
 
 /// Number of keys read to find out whether another program uses the prefix.
-const FOREIGN_KEYS: usize = 100;
+pub(super) const FOREIGN_KEYS: usize = 100;
 
 impl StoreMetaLog {
     /// See [`crate::store::MetaLog::open`]. Also returns the cluster's id.
@@ -56,7 +57,11 @@ impl StoreMetaLog {
                 configured: store.name(),
             });
         }
-        let cluster_id = cluster_id(&store, &keys, member, known.as_ref()).await?;
+        // A directory that names its store has been a member, also if it has lost its position.
+        let was_member = config.dir.as_deref().and_then(switch::recorded).is_some();
+        let reached = known.as_ref().map(|known| known.end_offset);
+        let reached = reached.or(was_member.then_some(Offset::ZERO));
+        let cluster_id = cluster_id(&store, &keys, member, reached).await?;
         let (head, epochs) = log(&store, &keys, known.as_ref()).await?;
         let snapshot = match read(&store, &keys.snapshot_head()).await? {
             Some(found) => {
@@ -104,12 +109,12 @@ impl StoreMetaLog {
     }
 }
 
-/// Reads the cluster's id, or founds the cluster.
+/// Reads the cluster's id. Founds the cluster, unless this member has `reached` an offset of its log (invariant 29).
 async fn cluster_id(
     store: &Store,
     keys: &Keys,
     member: &Member,
-    known: Option<&Position>,
+    reached: Option<Offset>,
 ) -> Result<String, OpenError> {
     let key = keys.cluster_id();
     let mut backoff = StoreBackoff::default();
@@ -132,9 +137,9 @@ async fn cluster_id(
             }
             return Err(OpenError::ForeignKeys { key: foreign });
         }
-        if let Some(known) = known {
+        if let Some(own) = reached {
             return Err(OpenError::WentBack {
-                own: known.end_offset,
+                own,
                 found: Offset::ZERO,
             });
         }
@@ -176,12 +181,11 @@ fn foundation(keys: &Keys, id: &str) -> Transaction {
     Transaction { steps: steps.into() }
 }
 
-/// A key with a value under the prefix. (ZooKeeper also has folders, which have no value.)
 async fn foreign_key(store: &Store, keys: &Keys) -> Result<Option<String>, OpenError> {
     let found = read_range(store, &keys.all(), FOREIGN_KEYS).await?;
     Ok(found
         .into_iter()
-        .find(|found| !found.value.is_empty())
+        .find(|found| keys.is_foreign(found))
         .map(|found| found.key))
 }
 
@@ -248,6 +252,6 @@ pub(super) async fn read_range(
     }
 }
 
-pub(super) fn new_id() -> Uuid {
+pub(in crate::store) fn new_id() -> Uuid {
     UuidText::new_id(&mut reactor::random_u64)
 }

@@ -69,7 +69,7 @@ impl Position {
         })
     }
 
-    pub(super) fn load(dir: &Path) -> Result<Option<Position>, OpenError> {
+    pub(in crate::store) fn load(dir: &Path) -> Result<Option<Position>, OpenError> {
         let path = dir.join(FILE);
         let bytes = match disk::read(&path) {
             Ok(bytes) => bytes,

@@ -18,7 +18,7 @@ use crate::store::quorum::Quorum;
 
 const CHUNK_BYTES: usize = super::VALUE_BYTES_MAX;
 /// Chunks per read.
-const CHUNKS_PER_RANGE: usize = 16;
+pub(super) const CHUNKS_PER_RANGE: usize = 16;
 /// Tries of a write without an answer. If all fail, the log keeps its length until the next snapshot.
 const TRIES: u32 = 20;
 /// Tries of a reader that finds chunks missing: another member may have made a newer snapshot meanwhile.
@@ -80,6 +80,11 @@ impl StoreMetaLog {
     }
 }
 
+/// Names sort by their offset.
+pub(in crate::store) fn snapshot_name(id: SnapshotId, unique: Uuid) -> String {
+    format!("{:020}-{:010}-{}", id.end_offset.0, id.epoch.0, unique.simple())
+}
+
 impl Shared {
     async fn read_chunks(&self, head: &SnapshotHead) -> Vec<u8> {
         let mut range = self.keys.chunks(&head.name);
@@ -108,8 +113,10 @@ impl Shared {
         {
             return Ok(older.id);
         }
-        let unique = Uuid::from_u64_pair(reactor::random_u64(), reactor::random_u64());
-        let name = format!("{:020}-{:010}-{}", id.end_offset.0, id.epoch.0, unique.simple());
+        let name = snapshot_name(
+            id,
+            Uuid::from_u64_pair(reactor::random_u64(), reactor::random_u64()),
+        );
         let chunks: Vec<&[u8]> = bytes.chunks(CHUNK_BYTES).collect();
         for (number, chunk) in chunks.iter().enumerate() {
             let step = Step::Put {
@@ -133,6 +140,13 @@ impl Shared {
             log_start,
             cost: cost.saturating_sub(self.cost_after(id.end_offset)),
         };
+        // The head releases the entries and the older snapshot (invariant 29).
+        if self.read_chunks(&head).await != bytes {
+            self.delete(&self.keys.chunks(&name)).await;
+            return Err(SnapshotError::Store(
+                "it does not return the snapshot as written".to_owned(),
+            ));
+        }
         let step = Step::Put {
             key: self.keys.snapshot_head(),
             version: older.as_ref().map(|(_, version)| *version),

@@ -28,10 +28,10 @@ pub enum ValueError {
 }
 
 /// The fields of a value.
-struct Fields<'a>(Vec<(&'a str, &'a str)>);
+pub(super) struct Fields<'a>(Vec<(&'a str, &'a str)>);
 
 impl<'a> Fields<'a> {
-    fn parse(bytes: &'a [u8]) -> Result<Fields<'a>, ValueError> {
+    pub(super) fn parse(bytes: &'a [u8]) -> Result<Fields<'a>, ValueError> {
         let text = std::str::from_utf8(bytes).map_err(|_| ValueError::NotText)?;
         let mut lines = text.lines();
         let first = lines.next().unwrap_or_default();
@@ -48,23 +48,27 @@ impl<'a> Fields<'a> {
             .map(|(_, value)| *value)
     }
 
-    fn get<T>(&self, name: &'static str, parse: impl FnOnce(&'a str) -> Option<T>) -> Result<T, ValueError> {
+    pub(super) fn get<T>(
+        &self,
+        name: &'static str,
+        parse: impl FnOnce(&'a str) -> Option<T>,
+    ) -> Result<T, ValueError> {
         self.all(name)
             .next()
             .and_then(parse)
             .ok_or(ValueError::Field(name))
     }
 
-    fn number<T: std::str::FromStr>(&self, name: &'static str) -> Result<T, ValueError> {
+    pub(super) fn number<T: std::str::FromStr>(&self, name: &'static str) -> Result<T, ValueError> {
         self.get(name, |text| text.parse().ok())
     }
 
-    fn uuid(&self, name: &'static str) -> Result<Uuid, ValueError> {
+    pub(super) fn uuid(&self, name: &'static str) -> Result<Uuid, ValueError> {
         self.get(name, |text| Uuid::parse_str(text).ok())
     }
 }
 
-fn text(lines: &[(&str, String)]) -> Vec<u8> {
+pub(super) fn text(lines: &[(&str, String)]) -> Vec<u8> {
     let mut text = format!("{LAYOUT}\n");
     for (name, value) in lines {
         // a line end within a value would start another field
@@ -94,10 +98,14 @@ pub(super) fn decode_moved(bytes: &[u8]) -> Result<Offset, ValueError> {
 
 /// `secret`, in hexadecimal digits.
 pub(super) fn encode_secret(secret: &[u8; SECRET_BYTES]) -> Vec<u8> {
-    text(&[(
+    text(&[secret_field(secret)])
+}
+
+pub(super) fn secret_field(secret: &[u8; SECRET_BYTES]) -> (&'static str, String) {
+    (
         "secret",
         secret.iter().map(|byte| format!("{byte:02x}")).collect(),
-    )])
+    )
 }
 
 pub(super) fn decode_secret(bytes: &[u8]) -> Result<[u8; SECRET_BYTES], ValueError> {

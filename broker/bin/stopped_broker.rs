@@ -1,0 +1,63 @@
+//! The flags of commands that work on the data directory of a stopped broker.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use cli::CliError;
+use config::{BrokerConfig, Settings};
+use node::log_dirs;
+use ringlog::serve::ServeError;
+
+use crate::error::CommandError;
+
+#[derive(Debug, Default, Args)]
+pub struct StoppedBroker {
+    /// The broker's server.properties, if it has one.
+    #[arg(long, value_name = "FILE")]
+    pub config: Option<PathBuf>,
+    /// The broker's data directory.
+    #[arg(long, value_name = "DIR")]
+    pub data_dir: Option<PathBuf>,
+    /// The broker's --store, such as quorum://ID@HOST:PORT,...
+    #[arg(long, value_name = "STORE")]
+    pub store: Option<String>,
+    /// The broker's id, if its data directory does not have it.
+    #[arg(long, value_name = "N")]
+    pub node_id: Option<i32>,
+    /// A further property of the broker; can be repeated.
+    #[arg(long, value_name = "KEY=VALUE")]
+    pub set: Vec<String>,
+}
+
+impl StoppedBroker {
+    pub fn config(&self) -> Result<BrokerConfig, CommandError> {
+        let mut settings = Settings::default();
+        if let Some(path) = &self.config {
+            let content = std::fs::read(path).map_err(|source| CliError::File {
+                path: path.clone(),
+                source,
+            })?;
+            settings.add_file(&content)?;
+        }
+        let flags = [
+            (
+                "--data-dir",
+                self.data_dir.as_ref().map(|dir| dir.display().to_string()),
+            ),
+            ("--node-id", self.node_id.map(|id| id.to_string())),
+            ("--store", self.store.clone()),
+        ];
+        for (flag, value) in flags {
+            if let Some(value) = value {
+                settings.add_flag(flag, &value)?;
+            }
+        }
+        for pair in &self.set {
+            settings.add_pair(pair)?;
+        }
+        settings.resolve(&config::Environment::of_process(reactor::disk::read))?;
+        log_dirs::excuse_earlier_release(&mut settings);
+        let (config, _) = BrokerConfig::for_directory(settings, &log_dirs::use_before_move)?;
+        Ok(log_dirs::adopt_node_id(config).map_err(ServeError::from)?)
+    }
+}

@@ -1,0 +1,204 @@
+//! Finds out whether the cluster has moved to another store without this broker.
+//!
+//! The previous store need not show that: it may be gone, emptied, or restored from a backup of before the move. So the broker asks the
+//! next store, or the other brokers. If nobody answers, it carries on, because a cluster must work while its next store is down.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use config::Endpoint;
+use engine::planted::{self, Bug};
+use futures_util::StreamExt;
+use futures_util::future::{Either, LocalBoxFuture, select};
+use futures_util::stream::FuturesUnordered;
+use types::Offset;
+
+use super::port::ServiceFault;
+use super::probe::control_endpoint;
+use super::relocation::Relocation;
+use super::shared_state::SharedState;
+use super::store_survey;
+use crate::controller::last_move;
+use crate::image::ClusterImage;
+use crate::store::StoreConfig;
+
+/// How often a broker without its store or its session asks.
+const ASK_EVERY: Duration = Duration::from_millis(250);
+/// How often a starting broker and the controller ask. The first pause outlasts the sessions that the previous store has granted.
+const ASK_SELDOM_EVERY: Duration = Duration::from_secs(3);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+/// A silent address delays the election of a controller by this much.
+const BEFORE_LEADING_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a broker that was left behind may wait for a read or an append of the previous store, which may never answer.
+const FOLLOW_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// What a broker knows of the log in its own store. A backup of the next store may show an earlier move to it, which does not count.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Known {
+    /// The log has been in this store since this offset, or longer.
+    pub(super) since: Offset,
+    /// For a broker that has not read its log yet: the cluster's log has reached this offset.
+    pub(super) reached: Offset,
+}
+
+impl Known {
+    fn of(image: &ClusterImage) -> Known {
+        Known {
+            since: last_move(image).map_or(Offset::ZERO, |last| last.next_offset()),
+            reached: Offset::ZERO,
+        }
+    }
+}
+
+/// Another store has continued the log.
+struct Found {
+    kind: String,
+    at: Offset,
+    /// A broker may join that store. A quorum without a controller may still need the first snapshot of this broker.
+    is_open: bool,
+}
+
+/// For a start: waits for the previous store, or returns the kind of store to which the cluster has moved.
+pub(super) async fn unless_moved<T>(
+    own: &Relocation,
+    known: Known,
+    waiting: impl Future<Output = T>,
+) -> Result<T, String> {
+    let moved = async {
+        loop {
+            reactor::sleep(ASK_SELDOM_EVERY).await;
+            if let Some(kind) = find(own, known).await {
+                return kind;
+            }
+        }
+    };
+    match select(pin!(waiting), pin!(moved)).await {
+        Either::Left((ended, _)) => Ok(ended),
+        Either::Right((kind, _)) => Err(kind),
+    }
+}
+
+/// The kind of store to which the cluster has moved, if this broker may join it.
+pub(super) async fn find(own: &Relocation, known: Known) -> Option<String> {
+    let found = ask(own, known, voters(own), ANSWER_TIMEOUT).await?;
+    found.is_open.then_some(found.kind)
+}
+
+/// [`find`] for a starting broker that has read `image`, and may soon lead. Without `ringlog.store.next`, it asks the registered brokers.
+pub(super) async fn find_before_leading(state: &SharedState, image: &ClusterImage) -> Option<String> {
+    let (own, controller) = (&state.relocation, state.log().controller());
+    if controller.is_some_and(|known| known.controller != state.me.id) || planted::is(Bug::LeadsWithoutAsking)
+    {
+        return None;
+    }
+    let others = image.nodes().values().filter(|node| node.id != state.me.id);
+    let asked = match own.next() {
+        Some(_) => voters(own),
+        None => others.filter_map(|node| control_endpoint(node)).collect(),
+    };
+    let found = ask(own, Known::of(image), asked, BEFORE_LEADING_TIMEOUT).await?;
+    (found.is_open || own.next().is_none()).then_some(found.kind)
+}
+
+/// Whether a prepared broker may campaign in its store. One with a session has just heard its controller, so it has missed nothing.
+pub(super) async fn may_lead(state: &SharedState) -> bool {
+    let own = &state.relocation;
+    if own.next().is_none() || state.session.is_live(reactor::now()) || planted::is(Bug::LeadsWithoutAsking) {
+        return true;
+    }
+    let found = ask(
+        own,
+        Known::of(&state.image()),
+        voters(own),
+        BEFORE_LEADING_TIMEOUT,
+    )
+    .await;
+    found.is_none()
+}
+
+/// Runs beside a broker that is prepared for a move. Resolves only if the broker must restart to follow it.
+pub(super) async fn watch(state: &SharedState) -> ServiceFault {
+    let own = &state.relocation;
+    let mut controller_asks_at = reactor::now();
+    while let Some((_, next)) = own.next() {
+        reactor::sleep(ASK_EVERY).await;
+        let (now, kind, image) = (reactor::now(), next.config.kind(), state.image());
+        let is_well = state.metrics().log_writes().refusal().is_none() && state.session.is_live(now);
+        // The controller asks in any case, because it may have been elected while nobody answered.
+        let is_due =
+            state.leading().is_some() && now >= controller_asks_at && !planted::is(Bug::LeadsWithoutAsking);
+        if is_well && !is_due {
+            continue;
+        }
+        controller_asks_at = now + ASK_SELDOM_EVERY;
+        let timeout = if is_well {
+            BEFORE_LEADING_TIMEOUT
+        } else {
+            ANSWER_TIMEOUT
+        };
+        let found = ask(own, Known::of(&image), voters(own), timeout).await;
+        if let Some(found) = found.filter(|found| found.is_open && found.kind == kind && own.next().is_some())
+        {
+            // The shards have applied records that the cluster's log lacks.
+            if image.position().offset >= found.at {
+                return ServiceFault::LeftBehind(kind);
+            }
+            own.is_left_behind.set(true);
+            state.changed().notify_waiters();
+            reactor::sleep(FOLLOW_TIMEOUT).await;
+            if own.next().is_some() && !own.is_switching.get() {
+                return ServiceFault::LeftBehind(kind);
+            }
+        }
+    }
+    std::future::pending().await
+}
+
+/// The voters of both stores in the configuration.
+fn voters(own: &Relocation) -> Vec<Endpoint> {
+    let stores = [own.store()]
+        .into_iter()
+        .chain(own.next().map(|(_, next)| &next.config));
+    stores.flat_map(StoreConfig::voter_endpoints).collect()
+}
+
+/// Asks the next store and `brokers` at once whether the cluster has made a later move than this broker knows.
+async fn ask(own: &Relocation, known: Known, brokers: Vec<Endpoint>, timeout: Duration) -> Option<Found> {
+    let cluster_id = own.cluster_id.as_deref()?;
+    if planted::is(Bug::MoveNotSought) {
+        return None;
+    }
+    let mut answers = FuturesUnordered::<LocalBoxFuture<'_, Option<Found>>>::new();
+    answers.push(Box::pin(async {
+        let (_, next) = own.next()?;
+        let log = next.active_log(cluster_id).await?;
+        (log.start > known.since && log.end > known.reached).then(|| Found {
+            kind: next.config.kind().to_owned(),
+            at: log.start,
+            is_open: true,
+        })
+    }));
+    for at in brokers {
+        answers.push(Box::pin(async move {
+            let other = store_survey::ask(own.peers.as_deref()?, &at, None).await?;
+            let last = other.last_move?;
+            let at = last.next_offset();
+            let is_later = last.to == other.store && last.to != own.store().kind() && at > known.since;
+            (other.cluster_id == cluster_id && is_later).then_some(Found {
+                kind: last.to,
+                at,
+                is_open: other.has_session,
+            })
+        }));
+    }
+    let mut best: Option<Found> = None;
+    let asked = async {
+        while !best.as_ref().is_some_and(|found| found.is_open)
+            && let Some(answer) = answers.next().await
+        {
+            best = answer.or(best.take());
+        }
+    };
+    let _done_or_late = reactor::timeout(timeout, asked).await;
+    best
+}
