@@ -40,6 +40,8 @@ pub struct Cluster {
     pub properties: BTreeMap<usize, Vec<String>>,
     /// The store, which runs on a machine of its own.
     pub store: MemoryCluster,
+    /// Brokers whose address of the store leads to another one, from their next start.
+    pub other_stores: BTreeMap<usize, MemoryCluster>,
     store_host: HostId,
     /// Brokers use it if the plan sets `ringlog.remote.url`. Its clients are their indexes.
     pub bucket: SimulatedBucket,
@@ -96,6 +98,7 @@ impl Cluster {
         let store = MemoryCluster::new(nemesis::quick_store());
         Cluster {
             store,
+            other_stores: BTreeMap::new(),
             store_host: world.add_host("store"),
             bucket: SimulatedBucket::new(!seed),
             model: Model::new(plan.partitions),
@@ -141,14 +144,7 @@ impl Cluster {
         }
         self.brokers[index].shard_count = self.next_shard_count(index);
         let config = self.config(index);
-        let store = Some(StoreConfig::Memory {
-            cluster: self.store.clone(),
-            shared: SharedConfig {
-                prefix: "/ringlog".to_owned(),
-                lease: self.plan.store_lease,
-                dir: Some("/data".into()),
-            },
-        });
+        let store = Some(self.store_of(index));
         let bucket = Some(self.bucket.connect(index));
         let life = async move {
             let ended = ringlog::serve::run(config, BackendChoice::Auto, store, bucket, |serving| {
@@ -164,6 +160,18 @@ impl Cluster {
         let process = self.world.start(host, &name, life);
         self.brokers[index].process = Some(process);
         self.model.with(|state| state.figures.starts += 1);
+    }
+
+    /// The shared store as a broker reaches it.
+    pub fn store_of(&self, index: usize) -> StoreConfig {
+        StoreConfig::Memory {
+            cluster: self.other_stores.get(&index).unwrap_or(&self.store).clone(),
+            shared: SharedConfig {
+                prefix: "/ringlog".to_owned(),
+                lease: self.plan.store_lease,
+                dir: Some("/data".into()),
+            },
+        }
     }
 
     /// Changes the store from a process in the simulated world, because the store uses that world's clock.

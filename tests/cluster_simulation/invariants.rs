@@ -25,7 +25,7 @@ pub const EPOCHS_OF_RECORDS: &str = "the epoch checkpoint matches the records";
 pub const DEPOSED: &str = "a deposed controller writes nothing";
 /// After a move of the metadata, all brokers use the next store, and have every topic whose creation was acknowledged.
 pub const MOVED: &str = "the next store continues the metadata log";
-/// Whatever an operator does to the controllers, each broker keeps its partitions and the committed records of its metadata log.
+/// Whatever an operator does to the controllers or to a store, the brokers keep their partitions and a copy of the metadata.
 pub const LAST_METADATA: &str = "the last copy of the metadata is never given up";
 /// A cluster that was repaired by the manual has every topic whose creation a broker has acknowledged.
 pub const ONE_CONTROLLER: &str = "one controller takes writes";

@@ -68,7 +68,7 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 44] = [
+static SCENARIOS: [Entry; 45] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<predecessor::Predecessor>(),
@@ -99,6 +99,7 @@ static SCENARIOS: [Entry; 44] = [
     Entry::of::<schema_registry::Registry>(),
     Entry::of::<churn::Churn>(),
     Entry::of::<store_move::StoreMove>(),
+    Entry::of::<store_move::StoreMistakes>(),
     Entry::of::<controllers::Controllers>(),
     Entry::of::<full_store::FullStore>(),
     Entry::of::<full_disk::FullDisk>(),

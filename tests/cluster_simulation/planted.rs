@@ -31,7 +31,7 @@ use crate::same_answers::{Absence, Clocks, LastCopy};
 use crate::scenario::{Scenario, Simulated};
 use crate::schema_registry::Registry;
 use crate::shares::Shares;
-use crate::store_move::StoreMove;
+use crate::store_move::{StoreMistakes, StoreMove};
 use crate::tiering::{LongOutage, Tiered};
 use crate::transactions::Transactions;
 
@@ -212,6 +212,7 @@ fn hunts() -> Vec<Hunt> {
         long_schedule::<DamagedOffsets>(broker::Bug::OF_DAMAGED_OFFSETS),
         Hunt::of::<Liveness>(&[broker::Bug::OF_LIVENESS], &[]),
         Hunt::of::<StoreMove>(&[broker::Bug::OF_STORE_MOVE], &[]),
+        Hunt::of::<StoreMistakes>(&[broker::Bug::OF_STORE_MISTAKES], &[]),
         Hunt::of::<Damage>(&[broker::Bug::OF_DAMAGE], &[]),
         Hunt::of::<Tiered>(&[broker::Bug::OF_TIERED], &[]).and(remote::Bug::OF_TIERED),
         Hunt::of::<LongOutage>(&[], &[]).and(remote::Bug::OF_OUTAGE),

@@ -6,7 +6,7 @@ from suite import TARGET, Skip, command
 
 # The last seed of each scenario whose next seeds are other stories, stores or faults, and no repetitions.
 LAST_SEEDS = {"balance": 7, "mirror": 8, "isolation": 6, "tiered": 7, "damage": 7, "restore": 3, "full-disk": 7, "faults": 24,
-              "ordinary-day": 8, "many-shards": 1}
+              "ordinary-day": 8, "many-shards": 1, "store-mistakes": 5}
 SECONDS = 1200
 
 

@@ -40,9 +40,27 @@ pub struct Backup(Vec<(PathBuf, Vec<u8>)>);
 
 impl Backup {
     pub fn of(disk: &SimDisk) -> Backup {
-        let files = files_below(disk, Path::new(DATA)).into_iter();
+        Backup::of_folders(disk, &[Path::new(DATA)])
+    }
+
+    /// Also has the metadata log, which [`Backup::of`] leaves out.
+    pub fn with_metadata(disk: &SimDisk) -> Backup {
+        Backup::of_folders(disk, &[Path::new(DATA), &Path::new(DATA).join(METADATA_LOG)])
+    }
+
+    fn of_folders(disk: &SimDisk, folders: &[&Path]) -> Backup {
+        let files = folders.iter().flat_map(|folder| files_below(disk, folder));
         let with_bytes = files.filter_map(|path| disk.cached(&path).map(|bytes| (path, bytes)));
         Backup(with_bytes.collect())
+    }
+
+    /// Replaces the whole data directory of a stopped broker, including its metadata log.
+    pub fn replace_directory(&self, cluster: &Cluster, broker: usize) {
+        let files = self.0.clone();
+        cluster.change_files(broker, move || {
+            disk::remove_dir_all(Path::new(DATA))?;
+            write_files(&files)
+        });
     }
 }
 
@@ -205,13 +223,7 @@ impl Replica<'_> {
                     false => disk::remove_file(&folder.join(entry.name))?,
                 }
             }
-            for (path, bytes) in &old {
-                path.parent().map_or(Ok(()), disk::create_dir_all)?;
-                let file = File::open(path, OpenMode::CreateNew)?;
-                file.write_all_at(bytes, 0)?;
-                file.sync_data_blocking()?;
-                sync_parents(path)?;
-            }
+            write_files(&old)?;
             disk::sync_dir(&folder)
         });
         done
@@ -227,6 +239,17 @@ fn files_below(disk: &SimDisk, folder: &Path) -> Vec<PathBuf> {
         None => files_below(disk, &path),
     });
     files.collect()
+}
+
+fn write_files(files: &[(PathBuf, Vec<u8>)]) -> io::Result<()> {
+    for (path, bytes) in files {
+        path.parent().map_or(Ok(()), disk::create_dir_all)?;
+        let file = File::open(path, OpenMode::CreateNew)?;
+        file.write_all_at(bytes, 0)?;
+        file.sync_data_blocking()?;
+        sync_parents(path)?;
+    }
+    Ok(())
 }
 
 fn sync_parents(path: &Path) -> io::Result<()> {
