@@ -1,9 +1,8 @@
 """Follows docs/operate/move-the-store.md: a cluster moves between real stores under transactional load, and a single broker grows.
 
-RINGLOG_TEST_PART=cluster,single,forms selects parts.
+RINGLOG_TEST_PART=cluster,single,forms,mistakes selects parts.
 """
 
-import json
 import os
 import re
 import subprocess
@@ -12,64 +11,22 @@ import time
 from contextlib import ExitStack
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "released"))
+sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ["released", "store_move"]]
 
 import data
 import history
+import mistakes
 import store as stores
 from application import Application
 from broker import RINGLOG
 from certificates import Certificates
-from cluster import STEADY, Cluster
-from manual import Reader, marked_blocks
+from cluster import STEADY
+from moving import SECRET, TESTS, Moving
 from suite import command, wait_until
 
-TESTS = Path(__file__).resolve().parents[1]
-BLOCKS = marked_blocks((TESTS.parent / "docs/operate/move-the-store.md").read_text())
 RELEASE = TESTS / "released/a2acb65c"
-SECRET = {"ringlog.cluster.secret": "0123456789abcdef0123456789abcdef"}
 # Transactions that must be committed and read in each state of the cluster.
 TRANSACTIONS = 5
-
-
-class Moving(Cluster):
-    """Its brokers get the address in `url`, whichever stores run. Without one, Kafka's properties name the store."""
-
-    url = None
-
-    @property
-    def store_url(self):
-        return self.url
-
-    def quorum_url(self, count=3):
-        return "quorum://" + ",".join(f"{node.id}@{node.host}:{self.quorum_ports[node.id]}" for node in self.nodes[:count])
-
-    def run(self, *words, check=True):
-        return command([RINGLOG, *words, "--bootstrap", self.bootstrap], check=check)
-
-    def ask(self, *words):
-        return json.loads(self.run(*words, "--json")[1])
-
-    def reader(self):
-        addresses = {f"10.0.0.{node.id}:9192": f"{node.host}:{self.quorum_ports[node.id]}" for node in self.nodes}
-        return Reader(self[1].home, BLOCKS, addresses, self.bootstrap)
-
-    def restart(self, node, settings):
-        assert node.stop() == 0, node.tail()
-        node.settings.update(settings)
-        node.start()
-        self.await_in_sync("ledger")
-
-    def await_store(self, kind):
-        def is_used():
-            status = self.ask("cluster", "store")
-            return status["settled"] and [(one["store"], one["fenced"]) for one in status["brokers"]] == [(kind, False)] * 3
-
-        wait_until(is_used, f"all brokers to use {kind}")
-
-    def lasting_state(self):
-        lists = [self.ask(*words) for words in [("user", "list"), ("quota", "list"), ("config", "describe", "--topic", "slow")]]
-        return self.ask("cluster", "info")["cluster_id"], lists
 
 
 class Ledger:
@@ -245,7 +202,7 @@ def of_kafkas_forms(t, cleanup):
 
 
 def run(t):
-    parts = {"cluster": of_cluster, "single": of_single_broker, "forms": of_kafkas_forms}
+    parts = {"cluster": of_cluster, "single": of_single_broker, "forms": of_kafkas_forms, "mistakes": mistakes.run}
     for name in os.environ.get("RINGLOG_TEST_PART", ",".join(parts)).split(","):
         with ExitStack() as cleanup:
             parts[name](t, cleanup)
