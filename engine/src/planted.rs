@@ -327,6 +327,12 @@ types::planted_bugs! {
         CutOffFollowerLeads,
     }
 
+    /// The scenario `unreachable-controller` of clusters is a schedule for these.
+    OF_UNREACHABLE_CONTROLLER {
+        /// A controller keeps leading although brokers reach only the other voters.
+        IsolatedControllerStays,
+    }
+
     /// The scenario `blind-broker` of clusters is a schedule for these.
     OF_BLIND_BROKER {
         /// A broker keeps a partition although it never learns that it is the leader.

@@ -74,6 +74,7 @@ static SCENARIOS: [Entry; 45] = [
     Entry::of::<predecessor::Predecessor>(),
     Entry::of::<lone_coordinator::LoneCoordinator>(),
     Entry::of::<cut_off::CutOff>(),
+    Entry::of::<controllers::UnreachableController>(),
     Entry::of::<checkpoint::Checkpoint>(),
     Entry::of::<costs::SlowDirectory>(),
     Entry::of::<same_answers::Clocks>(),

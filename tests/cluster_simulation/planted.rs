@@ -14,7 +14,7 @@ use tiered::planted as remote;
 
 use crate::balance::{Balance, MoveRate};
 use crate::checkpoint::Checkpoint;
-use crate::controllers::Controllers;
+use crate::controllers::{Controllers, UnreachableController};
 use crate::damage::{Damage, DamagedOffsets, RepairRetry};
 use crate::faults::Faults;
 use crate::groups::Groups;
@@ -178,7 +178,7 @@ fn long_schedule<S: Scenario>(bugs: &[broker::Bug]) -> Hunt {
     hunt
 }
 
-fn schedules() -> [Hunt; 15] {
+fn schedules() -> [Hunt; 16] {
     [
         Hunt::of::<LateFetch>(&[broker::Bug::OF_LATE_FETCH], &[]),
         Hunt::of::<Predecessor>(&[broker::Bug::OF_PREDECESSOR], &[]),
@@ -194,6 +194,7 @@ fn schedules() -> [Hunt; 15] {
         Hunt::of::<WrongAddress>(&[broker::Bug::OF_WRONG_ADDRESS], &[]),
         Hunt::of::<LateWitness>(&[broker::Bug::OF_LATE_WITNESS], &[]),
         Hunt::of::<LeaderChanges>(&[broker::Bug::OF_LEADER_CHANGES], &[]),
+        Hunt::of::<UnreachableController>(&[broker::Bug::OF_UNREACHABLE_CONTROLLER], &[]),
         Hunt::of::<Checkpoint>(&[&[broker::Bug::CheckpointWithoutSync]], &[]),
     ]
 }

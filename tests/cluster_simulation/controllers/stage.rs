@@ -127,6 +127,16 @@ impl<'a> Stage<'a> {
         self.start(nodes);
     }
 
+    /// The controller still reaches the other controllers.
+    pub fn cut_from_brokers(&self, controller: i32) {
+        self.note(&format!("controller {controller} loses the brokers"));
+        for broker in BROKERS {
+            self.cluster
+                .world
+                .partition(self.host(controller), self.host(broker));
+        }
+    }
+
     pub fn disk(&self, id: i32) -> SimDisk {
         self.cluster.world.disk(self.host(id))
     }

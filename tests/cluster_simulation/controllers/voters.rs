@@ -75,6 +75,14 @@ pub async fn await_all(access: &Access) {
     }
 }
 
+/// The active controller and its epoch.
+pub fn leader(stage: &mut Stage<'_>) -> Result<(i32, i32), Violation> {
+    steps::run(stage.cluster, "a broker knows the controller", async |access| {
+        let (_, quorum) = describe(&access).await;
+        (quorum.leader_id.0, quorum.leader_epoch)
+    })
+}
+
 /// Waits for a broker that describes the quorum. Also returns its index.
 async fn describe(access: &Access) -> (usize, Quorum) {
     let topic = TopicData::default()

@@ -46,6 +46,7 @@ const ROUND: &[(&str, u64)] = &[
     ("predecessor", 5),
     ("lone-coordinator", 3),
     ("cut-off", 4),
+    ("unreachable-controller", 4),
     ("clocks", 3),
     ("absence", 3),
     ("last-copy", 3),

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use engine::planted::{self, Bug};
 use reactor::Instant;
 use types::BrokerId;
 
@@ -41,7 +42,10 @@ impl Isolation {
     /// The voter that should lead instead, because brokers reach it and not this controller.
     pub fn successor(&self, now: Instant, voters: &[BrokerId]) -> Option<BrokerId> {
         let is_overdue = |since: &Instant| now.saturating_since(*since) >= ARRIVAL_TIMEOUT;
-        let mut voters = voters.iter().copied();
+        let mut voters = voters
+            .iter()
+            .copied()
+            .filter(|_| !planted::is(Bug::IsolatedControllerStays));
         voters.find(|id| self.asked.get(id).is_some_and(is_overdue))
     }
 }
