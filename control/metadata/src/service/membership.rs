@@ -293,6 +293,10 @@ impl Membership {
             };
             let wait = format!("the controller to register this broker ({error})");
             self.state.metrics().start_waits_for(&wait);
+            // No heartbeat runs yet that would give up a connection whose packets vanish.
+            if let Some(controller) = self.state.controller().filter(|_| error == CallError::Undecided) {
+                self.router.unlink(controller.epoch);
+            }
             if is_taken(&error) {
                 // Each new controller begins the sessions anew.
                 let controller = self.state.last_controller().map(|last| last.epoch);

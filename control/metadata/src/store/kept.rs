@@ -5,10 +5,10 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use reactor::disk;
+use reactor::disk::{self, DirEntry};
 use types::Timestamp;
 
-use super::embedded::{LOG_DIR, secrecy};
+use super::embedded::{LOG_DIR, secrecy, segment, snapshot};
 
 /// In the first log directory.
 pub const FOLDER: &str = "ringlog-kept";
@@ -21,6 +21,66 @@ pub(super) fn keep_log(dir: &Path) -> io::Result<()> {
     disk::rename(&dir.join(LOG_DIR), &path)?;
     disk::sync_dir(&dir.join(FOLDER))?;
     disk::sync_dir(dir)
+}
+
+/// Copies the segments and snapshots of the open metadata log in `log` into the folder, and reads each copy back. Then deletes the
+/// earlier copy with this name. Blocks the thread.
+pub(super) fn copy_log(log: &Path, name: &str) -> io::Result<()> {
+    let dir = log.parent().unwrap_or(log);
+    let (earlier, copy) = (entries_named(dir, name)?, new_entry(dir, name)?);
+    let copied = copy_files(log, &copy).and_then(|()| disk::sync_dir(&dir.join(FOLDER)));
+    if copied.is_err() {
+        // A part of a copy is useless, and may have the disk's last blocks.
+        let _it_expires_otherwise = disk::remove_dir_all(&copy);
+        return copied;
+    }
+    earlier.iter().try_for_each(|path| disk::remove_dir_all(path))
+}
+
+/// Deletes the copy of `log` with this name, whose space is needed.
+pub(super) fn remove_copy(log: &Path, name: &str) -> io::Result<()> {
+    let copies = entries_named(log.parent().unwrap_or(log), name)?;
+    copies.iter().try_for_each(|path| disk::remove_dir_all(path))
+}
+
+fn copy_files(log: &Path, copy: &Path) -> io::Result<()> {
+    disk::create_dir_all(copy)?;
+    for DirEntry { name, .. } in disk::read_dir(log)? {
+        if segment::parse_file_name(&name).is_none() && snapshot::parse_file_name(&name).is_none() {
+            continue;
+        }
+        match disk::read(&log.join(&name)) {
+            // A snapshot of this replica has just superseded it.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            bytes => write_checked(&copy.join(&name), &bytes?)?,
+        }
+    }
+    Ok(())
+}
+
+/// Writes a file, and reads it back.
+pub(super) fn write_checked(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    secrecy::write_atomic(path, bytes)?;
+    if disk::read(path)? == bytes {
+        return Ok(());
+    }
+    disk::remove_file(path)?;
+    Err(io::Error::other("the copy differs from its original"))
+}
+
+fn entries(dir: &Path) -> io::Result<Vec<DirEntry>> {
+    match disk::read_dir(&dir.join(FOLDER)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        listed => listed,
+    }
+}
+
+fn entries_named(dir: &Path, name: &str) -> io::Result<Vec<PathBuf>> {
+    let mut found = entries(dir)?;
+    found.retain(|entry| entry.name.rsplit_once('-').is_some_and(|(own, _)| own == name));
+    Ok(Vec::from_iter(
+        found.iter().map(|entry| dir.join(FOLDER).join(&entry.name)),
+    ))
 }
 
 /// Creates the folder, and returns an unused path in it.
@@ -38,10 +98,7 @@ pub(super) fn new_entry(dir: &Path, name: &str) -> io::Result<PathBuf> {
 /// Deletes the entries that have been kept for long enough. The caller knows that the cluster's store works.
 pub(crate) fn remove_expired(dir: &Path, now: Timestamp) -> io::Result<()> {
     let folder = dir.join(FOLDER);
-    if !disk::exists(&folder) {
-        return Ok(());
-    }
-    for entry in disk::read_dir(&folder)? {
+    for entry in entries(dir)? {
         let time = entry.name.trim_end_matches(".tmp").rsplit_once('-');
         let created = time.and_then(|(_, ms)| ms.parse::<i64>().ok());
         if created.is_some_and(|created| created.saturating_add(KEPT_MS) <= now.0) {

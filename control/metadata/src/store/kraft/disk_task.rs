@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::io;
+use std::path::PathBuf;
 use std::rc::Weak;
 
 use bytes::Bytes;
@@ -11,9 +12,9 @@ use types::Offset;
 
 use super::files::InstallError;
 use super::host::{FULL_RETRY, Host};
-use super::kept;
 use crate::quorum::{Event, VoterSet};
 use crate::store::error::{AppendError, LogFault};
+use crate::store::kept;
 use crate::store::meta_log::SnapshotId;
 
 pub(super) enum Op {
@@ -129,13 +130,13 @@ impl Host {
             }
             Task::Keep => {
                 let dir = self.files.borrow().dir.clone();
-                let suffix = kept::before_rebuild(self.files.borrow().end());
-                let copied = kept::copy(dir.clone(), suffix.clone()).await;
+                let name = format!("before-rebuild-{}", self.files.borrow().end());
+                let copied = keep_copy(dir.clone(), name.clone()).await;
                 copied.map_err(|error| LogFault::new("copy", &dir, &error))?;
                 tracing::warn!(
-                    dir = %dir.display(),
-                    suffix,
-                    "the quorum was rebuilt, and may lack records of this log: a copy of its files stays"
+                    folder = kept::FOLDER,
+                    name,
+                    "the quorum was rebuilt, and may lack records of this log: a copy of its files stays for seven days"
                 );
                 Ok(None)
             }
@@ -169,18 +170,24 @@ impl Host {
     /// Keeps a copy of the log if the disk has space for both. A replica that cannot catch up would endanger the quorum.
     async fn install(&self, id: SnapshotId, bytes: &[u8]) -> Result<Option<VoterSet>, InstallError> {
         let (dir, end) = (self.files.borrow().dir.clone(), self.files.borrow().end());
-        if end == Offset::ZERO || kept::copy(dir.clone(), kept::REPLACED.to_owned()).await.is_ok() {
+        if end == Offset::ZERO || keep_copy(dir.clone(), REPLACED.to_owned()).await.is_ok() {
             let installed = self.files.borrow_mut().install(id, bytes);
             if !matches!(installed, Err(InstallError::NoSpace)) {
                 return installed;
             }
         }
         tracing::warn!("the leader's snapshot replaces this log without a copy, which could not be stored");
-        let _the_next_copy_tries_again = kept::remove(&dir, kept::REPLACED);
+        let _the_next_copy_tries_again = kept::remove_copy(&dir, REPLACED);
         self.files.borrow_mut().install(id, bytes)
     }
 }
 
+async fn keep_copy(log: PathBuf, name: String) -> std::io::Result<()> {
+    reactor::background(move || kept::copy_log(&log, &name)).await
+}
+
+/// Names the copy from before the last snapshot of a leader. A snapshot does not prove that its log had this replica's records.
+const REPLACED: &str = "replaced";
 /// How long this task sleeps when the queue is empty.
 const IDLE: std::time::Duration = std::time::Duration::from_secs(1);
 

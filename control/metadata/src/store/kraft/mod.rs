@@ -17,7 +17,6 @@ mod encode;
 mod files;
 mod host;
 mod identity;
-mod kept;
 mod local_network;
 mod log;
 mod network;

@@ -107,12 +107,18 @@ fn records(log: &QuorumMetaLog) -> Vec<Record> {
     found
 }
 
-/// The content of the log's files whose names contain `suffix`.
-fn kept_text(dir: &Path, suffix: &str) -> String {
-    let paths = std::fs::read_dir(dir.join(LOG_DIR)).expect("lists");
-    let paths = paths.map(|entry| entry.expect("lists").path());
-    let kept = paths.filter(|path| path.to_string_lossy().contains(suffix));
-    let bytes = Vec::from_iter(kept.flat_map(|path| std::fs::read(path).expect("reads")));
+/// The content of the kept copies of the log whose names begin with `name`.
+fn kept_text(dir: &Path, name: &str) -> String {
+    let list = |dir: &Path| {
+        std::fs::read_dir(dir)
+            .expect("lists")
+            .map(|entry| entry.expect("lists"))
+    };
+    let copies = list(&dir.join(crate::store::kept::FOLDER));
+    let files = copies
+        .filter(|copy| copy.file_name().to_string_lossy().starts_with(name))
+        .flat_map(|copy| list(&copy.path()));
+    let bytes = Vec::from_iter(files.flat_map(|file| std::fs::read(file.path()).expect("reads")));
     String::from_utf8_lossy(&bytes).into_owned()
 }
 

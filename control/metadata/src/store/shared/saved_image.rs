@@ -17,7 +17,7 @@ use super::value::{self, Fields, ValueError};
 use crate::controller::{first_epoch_after, last_move};
 use crate::image::{ClusterImage, MetadataPosition};
 use crate::store::cluster_secret::SECRET_BYTES;
-use crate::store::embedded::{secrecy, snapshot};
+use crate::store::embedded::snapshot;
 use crate::store::error::OpenError;
 use crate::store::kept;
 use crate::store::meta_log::{SnapshotId, StoreConfig};
@@ -74,11 +74,7 @@ impl SavedImage {
         }
         let path = kept::new_entry(dir, &format!("{NAME}{}", end.0))?;
         let bytes = self.encode().map_err(std::io::Error::other)?;
-        secrecy::write_atomic(&path, &bytes)?;
-        if disk::read(&path)? != bytes {
-            disk::remove_file(&path)?;
-            return Err(std::io::Error::other("the disk returns other bytes"));
-        }
+        kept::write_checked(&path, &bytes)?;
         let mut superseded = earlier.iter().filter(|(other, _)| *other < end);
         superseded.try_for_each(|(_, path)| disk::remove_if_present(path))
     }

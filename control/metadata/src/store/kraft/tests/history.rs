@@ -148,5 +148,5 @@ fn a_snapshot_leaves_a_copy_of_the_log() {
         }
         until(&cluster.open(2), voter.end_offset()).await;
     });
-    assert!(kept_text(cluster.dir(2), ".replaced").contains("topic-1"));
+    assert!(kept_text(cluster.dir(2), "replaced").contains("topic-1"));
 }

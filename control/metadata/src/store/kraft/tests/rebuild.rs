@@ -64,7 +64,7 @@ fn records_of_a_missed_election_are_truncated_everywhere() {
         until(&logs[1], logs[0].end_offset()).await;
         assert_eq!(records(&logs[0]), [topic(1), topic(100)]);
         assert_eq!(records(&logs[1]), records(&logs[0]));
-        let kept = kept_text(cluster.dir(4), ".before-rebuild-");
+        let kept = kept_text(cluster.dir(4), "before-rebuild-");
         assert!(kept.contains("topic-19"), "the last copy of that record is gone");
     });
 }
