@@ -61,7 +61,7 @@ const OF_OTHER_TESTS: (&[&[broker::Bug]], &[&[quorum::Bug]]) = (
         broker::Bug::OF_CONTROLLER_SCHEDULES,
         broker::Bug::OF_ELECTION_SCHEDULES,
     ],
-    &[quorum::Bug::OF_QUORUM],
+    &[quorum::Bug::OF_QUORUM, quorum::Bug::OF_HOST],
 );
 
 /// Lists of bugs that the tests of `balancer` go through.

@@ -45,6 +45,11 @@ types::planted_bugs! {
         /// A replica follows a log that was founded after its own.
         YoungerLogFollowed,
     }
+    /// `store/kraft/tests/history.rs` finds these.
+    OF_HOST {
+        /// A leader takes a batch with the same offset and epoch for its own.
+        LastBatchNotCompared,
+    }
     /// The scenario `controllers` of the simulation of clusters finds these.
     OF_CONTROLLERS {
         /// The id of a log depends only on the founders' directories, and a restart forgets which records were committed. Each of the

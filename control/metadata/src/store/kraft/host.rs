@@ -24,6 +24,7 @@ use super::own_address::AddressCheck;
 use super::pending::{AppendOutcome, PendingAppend, append_outcome};
 use super::seen_file::SeenFile;
 use super::{election_state, encode};
+use crate::quorum::planted::{self, Bug};
 use crate::quorum::{
     Action, Core, Description, Entry, Event, FetchOutcome, FetchRequest, FetchResponse,
     FetchSnapshotResponse, LeaderView, NoAnswer, Refusal, Request, RequestId, Response, SnapshotPart,
@@ -158,7 +159,7 @@ impl Host {
 
     /// Whether this replica leads, and the follower's last batch only seems to be one of its log. The core must not count that Fetch.
     fn has_other_records(&self, fetch: &FetchRequest) -> bool {
-        let Some(crc) = fetch.last_crc else {
+        let Some(crc) = fetch.last_crc.filter(|_| !planted::is(Bug::LastBatchNotCompared)) else {
             return false;
         };
         let core = self.core.borrow();

@@ -3,6 +3,7 @@
 use std::fs;
 
 use super::*;
+use crate::quorum::planted::{self, Bug};
 
 /// The files of a data directory, and of its log.
 fn copy_of(dir: &Path) -> Vec<(std::path::PathBuf, Vec<u8>)> {
@@ -96,6 +97,16 @@ fn an_older_copy_is_refused_however_far_it_has_grown() {
         let said = refusal(&cluster, topics);
         assert!(said.contains(why), "{said}");
         assert_eq!(copy_of(cluster.dir(2)), before);
+    }
+}
+
+/// A test that finds no bug proves nothing.
+#[test]
+fn planted_bugs_are_found() {
+    for bug in Bug::OF_HOST {
+        planted::plant(Some(*bug));
+        let outcome = std::panic::catch_unwind(an_older_copy_is_refused_however_far_it_has_grown);
+        assert!(outcome.is_err(), "{bug:?}");
     }
 }
 
