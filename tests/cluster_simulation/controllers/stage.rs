@@ -50,7 +50,7 @@ impl<'a> Stage<'a> {
             controllers: controllers.collect(),
             cluster,
             chance: Chance::new(seed),
-            is_formatted: seed % 2 == 0,
+            is_formatted: seed.is_multiple_of(2),
         }
     }
 

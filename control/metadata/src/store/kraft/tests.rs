@@ -28,6 +28,7 @@ const SOON: Duration = Duration::from_secs(60);
 struct Cluster {
     dirs: Vec<TempDir>,
     voters: VoterSet,
+    timers: Timers,
 }
 
 impl Cluster {
@@ -39,6 +40,7 @@ impl Cluster {
         Cluster {
             dirs: (0..members).map(|_| tempfile::tempdir().expect("dir")).collect(),
             voters: VoterSet::parse(&text.join(",")).expect("voters"),
+            timers: timers(),
         }
     }
 
@@ -65,7 +67,7 @@ impl Cluster {
             dir: self.dir(id).to_owned(),
             voters: self.voters.clone(),
             has_records,
-            timers: timers(),
+            timers: self.timers.clone(),
             network: Arc::new(LocalNetwork::at(9000 + id)),
         };
         let (log, _) = QuorumMetaLog::open(&config, &Cluster::member(id)).expect("opens");

@@ -5,6 +5,19 @@ use std::fs;
 use super::*;
 use crate::quorum::planted::{self, Bug};
 
+/// The only voter keeps its lead however slow the machine is, so short timers are safe. It then founds its log sooner.
+fn new_cluster() -> Cluster {
+    let timers = Timers {
+        fetch: Duration::from_millis(300),
+        founding: Duration::ZERO,
+        ..timers()
+    };
+    Cluster {
+        timers,
+        ..Cluster::new(1, 2)
+    }
+}
+
 /// The files of a data directory, and of its log.
 fn copy_of(dir: &Path) -> Vec<(std::path::PathBuf, Vec<u8>)> {
     let entries = [dir.to_owned(), dir.join(LOG_DIR)].map(|dir| fs::read_dir(dir).expect("lists"));
@@ -58,7 +71,7 @@ fn refusal(cluster: &Cluster, topics: &[u32]) -> String {
 
 /// The voter's disk goes back to before the topics 2 and 3.
 fn restored_cluster() -> Cluster {
-    let cluster = Cluster::new(1, 2);
+    let cluster = new_cluster();
     commit(&cluster, &[1]);
     let backup = copy_of(cluster.dir(1));
     commit(&cluster, &[2, 3]);
@@ -69,7 +82,7 @@ fn restored_cluster() -> Cluster {
 /// Breaks in production: a start script formats the controllers again, and the brokers truncate the last copy.
 #[test]
 fn a_log_on_the_same_directory_ids_is_another_log() {
-    let cluster = Cluster::new(1, 2);
+    let cluster = new_cluster();
     commit(&cluster, &[1]);
     let before = copy_of(cluster.dir(2));
     restore(cluster.dir(1), &[]);
@@ -118,7 +131,7 @@ fn partitions_without_a_log_need_one_with_their_history() {
     let said = refusal(&cluster, &[]);
     assert!(said.contains("has seen metadata up to offset"), "{said}");
 
-    let cluster = Cluster::new(1, 2);
+    let cluster = new_cluster();
     commit(&cluster, &[1]);
     empty_log(cluster.dir(2));
     commit(&cluster, &[2]);
@@ -127,7 +140,7 @@ fn partitions_without_a_log_need_one_with_their_history() {
 /// Breaks in production: the only voter leads with an old log, and disowns its own partitions.
 #[test]
 fn a_voter_whose_log_went_back_does_not_lead() {
-    let cluster = Cluster::new(1, 2);
+    let cluster = new_cluster();
     commit(&cluster, &[1]);
     let mut backup = copy_of(cluster.dir(1));
     commit(&cluster, &[2]);
@@ -146,7 +159,7 @@ fn a_voter_whose_log_went_back_does_not_lead() {
 /// Breaks in production: a snapshot of another history replaces the last copy.
 #[test]
 fn a_snapshot_leaves_a_copy_of_the_log() {
-    let cluster = Cluster::new(1, 2);
+    let cluster = new_cluster();
     commit(&cluster, &[1]);
     run(async {
         let voter = voter_with(&cluster, &[]).await;
