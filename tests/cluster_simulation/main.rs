@@ -68,7 +68,7 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 45] = [
+static SCENARIOS: [Entry; 46] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<predecessor::Predecessor>(),
