@@ -77,13 +77,19 @@ impl SettingsCache {
     }
 }
 
-/// For each setting, the value of most brokers. Fenced brokers count only if all are fenced. In a tie the newest registration
-/// decides, because a rolling restart leads to its value.
+/// The values that prevent a loss of records. One broker with such a value outweighs all others.
+const CAUTIOUS: [(&str, &str); 3] = [
+    ("unclean.leader.election.enable", "false"),
+    ("delete.topic.enable", "false"),
+    ("ringlog.delete.protection", "true"),
+];
+
+/// For each setting, the value of most brokers. In a tie the newest registration decides, because a rolling restart leads to its value.
+///
+/// Fenced brokers count, too. Timeline otherwise: one broker has an outdated file. It returns first after an outage, and alone decides
+/// how many replicas new topics get.
 fn of_most_brokers(nodes: &[(&BrokerImage, Overrides)]) -> Overrides {
     let mut brokers = Vec::from_iter(nodes.iter().filter(|(node, _)| !node.is_dedicated_controller()));
-    if brokers.iter().any(|(broker, _)| !broker.fenced) {
-        brokers.retain(|(broker, _)| !broker.fenced);
-    }
     brokers.lean_sort_by_key(|(broker, _)| broker.epoch);
     let mut chosen = Overrides::new();
     for name in brokers.iter().flat_map(|(_, values)| values.keys()) {
@@ -92,7 +98,8 @@ fn of_most_brokers(nodes: &[(&BrokerImage, Overrides)]) -> Overrides {
         }
         let values = Vec::from_iter(brokers.iter().filter_map(|(_, values)| values.get(name)));
         let count = |value: &&&String| values.iter().filter(|other| other == value).count();
-        if let Some(value) = values.iter().max_by_key(count) {
+        let cautious = values.iter().find(|value| CAUTIOUS.contains(&(name, value)));
+        if let Some(value) = cautious.or(values.iter().max_by_key(count)) {
             chosen.insert(name.clone(), (*value).clone());
         }
     }

@@ -142,11 +142,29 @@ fn a_dedicated_controller_decides_by_the_settings_of_the_brokers() {
 }
 
 #[test]
-fn the_value_of_most_live_brokers_counts_and_the_newest_in_a_tie() {
+fn the_value_of_most_brokers_counts_and_the_newest_in_a_tie() {
     let mut cluster = of_files("", &["num.partitions=2", "num.partitions=2", "num.partitions=3"]);
     assert_eq!(auto_create(&mut cluster, "a").0, 2);
     cluster.kill(4);
-    assert_eq!(auto_create(&mut cluster, "b").0, 3);
+    assert_eq!(auto_create(&mut cluster, "b").0, 2);
+    let mut cluster = of_files("", &["num.partitions=2", "num.partitions=3"]);
+    assert_eq!(auto_create(&mut cluster, "a").0, 3);
+}
+
+/// Breaks in production: a broker with an outdated file returns first, and gets an unclean election that truncates the others.
+#[test]
+fn an_unclean_election_needs_the_setting_of_all_brokers() {
+    let unclean = "unclean.leader.election.enable=true";
+    for (first, leader) in [("", None), (unclean, Some(5))] {
+        let mut cluster = of_files("", &[first, unclean]);
+        cluster
+            .create_one(by_hand("t", &[(0, &[4, 5])]))
+            .expect("created");
+        cluster.set_isr("t", 0, &[4]);
+        cluster.kill(4);
+        cluster.pass(301_000, &[1, 2, 3, 5]);
+        assert_eq!(cluster.shape("t", 0).0, leader, "{first}");
+    }
 }
 
 /// Breaks in production: an operator looks for a broker that is a controller, or misses the key that the controllers lack.
