@@ -194,6 +194,16 @@ def of_kafkas_forms(t, cleanup):
         for node in sorted(cluster.nodes, key=lambda node: node.id == cluster.controller()):
             del node.settings["ringlog.store.next"]
             cluster.restart(node, {})
+    with t.case("with etcd, one broker gets TLS for its control listener with a certificate that the others do not trust"):
+        node, own = cluster[cluster.others(cluster.controller())[0]], "listener.name.controller.ssl"
+        foreign = certificates.folder / "foreign-both.pem"
+        foreign.write_text("".join((certificates.folder / f"foreign-ca.{kind}").read_text() for kind in ["key", "pem"]))
+        before = dict(node.settings)
+        cluster.restart(node, {"ringlog.control.tls": "optional", f"{own}.keystore.location": foreign,
+                               f"{own}.truststore.location": certificates.folder / "foreign-ca.pem"})
+        cluster.await_store("etcd")
+        node.settings = before
+        cluster.restart(node, {})
     with t.case("with etcd, a broker whose file names an outdated truststore reaches the controller"):
         node, trust = cluster[cluster.others(cluster.controller())[0]], "ssl.truststore.location"
         cluster.run("config", "set", "--broker", str(node.id), f"listener.name.brokers.{trust}={node.settings[trust]}")

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 
-use config::{BrokerConfig, Endpoint, TlsDemand};
+use config::{BrokerConfig, Endpoint};
 use metadata::image::ClusterImage;
 use metadata::store::ClusterSecret;
 use net::member_proof::{self, Keys, SECRET_BYTES};
@@ -167,7 +167,7 @@ impl Connector {
             && self
                 .tls
                 .as_ref()
-                .is_some_and(|tls| tls.demand == TlsDemand::Opportunistic)
+                .is_some_and(|tls| self.transition.tolerates_failed_tls(tls.demand))
     }
 
     /// A broker that has missed a move of the metadata may meet others that know only its second secret.

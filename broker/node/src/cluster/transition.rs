@@ -46,7 +46,11 @@ impl Protection {
 
     fn is_offered(self, config: &BrokerConfig) -> bool {
         match self {
-            Protection::ControlTls => config.control_tls.is_some(),
+            // Other brokers may not trust a certificate that no property has chosen for this listener.
+            Protection::ControlTls => config
+                .control_tls
+                .as_ref()
+                .is_some_and(|tls| tls.demand != TlsDemand::Opportunistic),
             Protection::Proof => true,
         }
     }
@@ -144,6 +148,20 @@ impl Transition {
             TlsDemand::Optional | TlsDemand::Opportunistic => false,
             TlsDemand::Required => true,
             TlsDemand::OnceAllHaveIt => self.is_complete(Protection::ControlTls),
+        }
+    }
+
+    /// Whether a connection whose TLS has failed may be repeated without. Once all brokers have TLS, a failure is an error.
+    pub fn tolerates_failed_tls(&self, demand: TlsDemand) -> bool {
+        match demand {
+            TlsDemand::Opportunistic => true,
+            TlsDemand::Required => false,
+            TlsDemand::Optional | TlsDemand::OnceAllHaveIt => {
+                let incomplete = lock(&self.0.incomplete);
+                incomplete
+                    .get(&Protection::ControlTls)
+                    .is_some_and(|brokers| !brokers.is_empty())
+            }
         }
     }
 
