@@ -6,9 +6,8 @@ use std::sync::Arc;
 use clap::Args;
 use cli::target::on_reactor;
 use cli::{CliError, output};
-use config::{BrokerConfig, StoreUrl};
+use config::{BrokerConfig, Endpoint, StoreUrl};
 use metadata::image::ClusterImage;
-use metadata::service::control_endpoint;
 use metadata::store::shared::{SavedImage, SavedImageError};
 use node::cluster::connector::Connector;
 use node::cluster::quorum_wire::Meeting;
@@ -118,10 +117,14 @@ fn target<'a>(config: &'a BrokerConfig, saved: &SavedImage) -> Result<&'a StoreU
 fn running_brokers(image: &ClusterImage, own: BrokerId) -> Result<Option<String>, CliError> {
     let others = image.nodes().values().filter(|node| node.id != own);
     let asked = others.map(async |node| {
-        let at = control_endpoint(node)?;
-        accepts_connections(&at)
-            .await
-            .then(|| format!("broker {} runs at {at}", node.id))
+        // The control listener's port may be another one after each start.
+        let ports = node.endpoints.iter().map(async |listener| {
+            let (host, port) = (listener.host.clone(), listener.port);
+            let at = Endpoint { host, port };
+            accepts_connections(&at).await.then_some(at)
+        });
+        let at = reactor::join_all(ports).await.into_iter().flatten().next()?;
+        Some(format!("broker {} runs at {at}", node.id))
     });
     let running = Vec::from_iter(
         on_reactor(async { reactor::join_all(asked).await })?

@@ -36,13 +36,20 @@ def topics(cluster):
     return {line.split()[0] for line in cluster.run("topic", "list")[1].splitlines()[1:]}
 
 
+def produce(cluster):
+    """One record for each partition, in its present leader epoch."""
+    for partition in range(3):
+        command([RINGLOG, "produce", "ledger", "--partition", str(partition), "--bootstrap", cluster.bootstrap], input=b"record\n")
+
+
 def lose_and_restore(cluster, lost, empty, setting):
     """`setting` gives the brokers the address of the `empty` store."""
     cluster.create_topic(f"only-in-{lost.scheme}", 1)
     before = topics(cluster)
-    lost.kill()
     first = cluster[1]
     assert first.stop() == 0, first.tail()
+    cluster[2].restart()
+    lost.kill()
     setting(empty.url)
     code, _, err = restore_store(first, "--confirm")
     assert code != 0 and "broker 2 runs at" in err, err
@@ -50,7 +57,7 @@ def lose_and_restore(cluster, lost, empty, setting):
     newest = max(cluster.nodes, key=lambda node: json.loads(restore_store(node, "--json")[1])["end_offset"])
     assert f"done: {empty.scheme} has this metadata" in Reader(newest.home, BLOCKS, {}).paste("restore-store")
     code, _, err = restore_store(newest, "--confirm")
-    assert code != 0 and "another log of this cluster" in err, err
+    assert code != 0 and "the store has metadata of this cluster" in err, err
     cluster.start_all()
     cluster.await_store(empty.scheme)
     cluster.await_in_sync("ledger")
@@ -89,6 +96,9 @@ def run(t, cleanup):
     with t.case("a restore from a copy that lacks later metadata needs --force"):
         for node in cluster.nodes:
             del node.settings["ringlog.store.next"], node.settings["ringlog.cluster.secret"]
+        for node in 3 * [cluster[2], cluster[3]]:
+            cluster.restart(node, {})
+            produce(cluster)
         position = cluster[1].data_dir / "metadata.store"
         before = position.read_text()
         cluster.create_topic("given-up", 1)
@@ -103,3 +113,5 @@ def run(t, cleanup):
         cluster.start_all()
         cluster.await_in_sync("ledger")
         assert "given-up" not in topics(cluster)
+        produce(cluster)
+        assert len(cluster.run("consume", "ledger", "--from", "0", "-e")[1].splitlines()) == 3 * 7

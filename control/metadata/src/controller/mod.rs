@@ -35,6 +35,7 @@ mod log_comparison;
 mod mirrors;
 mod mutation_quota;
 mod number;
+mod older_copy;
 mod partition_change;
 mod placement;
 mod producer_ids;
@@ -75,6 +76,7 @@ pub use mirrors::{
     promotion_ends, serves_mirrors,
 };
 pub use mutation_quota::{MutationQuota, Payer};
+pub(crate) use older_copy::skip_lost_numbers;
 pub use producer_ids::{PRODUCER_ID_BLOCK, first_producer_ids, least_unshared_producer_id};
 pub use request::{
     AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterConfigsResource, AlterPartition,

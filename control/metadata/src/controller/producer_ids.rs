@@ -64,7 +64,7 @@ fn below(bound: i64, random: u64) -> i64 {
     random.cast_signed().rem_euclid(bound)
 }
 
-fn continue_at(next: i64) -> Record {
+pub(super) fn continue_at(next: i64) -> Record {
     Record::from(ProducerIdsRecord {
         broker_id: BrokerId(-1),
         next_producer_id: ProducerId(next),

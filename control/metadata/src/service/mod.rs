@@ -61,7 +61,6 @@ pub use membership::Registration;
 pub use metrics::ControlMetrics;
 pub use peers::{ControlNetwork, OpenNetwork, Peer, PeerError, Peers};
 pub use port::{CallError, ControllerHandle, ControllerPort, ServiceFault};
-pub use probe::control_endpoint;
 pub use relocation::NextStore;
 pub use remote::{RemoteCalls, RemoteConnection};
 pub use runner::Publish;

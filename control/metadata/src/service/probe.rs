@@ -29,7 +29,7 @@ pub(super) enum Found {
 }
 
 /// The address of a registered broker's control thread.
-pub fn control_endpoint(broker: &BrokerImage) -> Option<Endpoint> {
+pub(super) fn control_endpoint(broker: &BrokerImage) -> Option<Endpoint> {
     let endpoint = broker.endpoint(CONTROL_LISTENER)?;
     Some(Endpoint {
         host: endpoint.host.clone(),

@@ -9,6 +9,7 @@ use uuid::Uuid;
 
 use super::files::Files;
 use super::{election_state, encode};
+use crate::controller::skip_lost_numbers;
 use crate::image::{ApplyError, ClusterImage, PartitionImage, TransactionAssembler, TransactionError};
 use crate::quorum::{
     ControlRecord, ElectionState, Entry, REBUILD_EPOCH_GAP, ReplicaKey, Voter, VoterSet, dynamic_voters,
@@ -156,6 +157,9 @@ impl Survivor {
         if self.is_cut_off {
             push(AbortTransactionRecord::default().into())?;
         }
+        skip_lost_numbers(&self.image)
+            .into_iter()
+            .try_for_each(&mut push)?;
         for topic in self.image.topics() {
             for (id, partition) in &topic.partitions {
                 if let Some(change) = without_replicas(topic.id, *id, partition, lost) {

@@ -14,8 +14,8 @@ use super::open::new_id;
 use super::position::Position;
 use super::snapshot::snapshot_name;
 use super::value::{self, Fields, ValueError};
-use crate::controller::{first_epoch_after, last_move};
-use crate::image::{ClusterImage, MetadataPosition};
+use crate::controller::{first_epoch_after, last_move, skip_lost_numbers};
+use crate::image::{ApplyError, ClusterImage, MetadataPosition};
 use crate::store::cluster_secret::SECRET_BYTES;
 use crate::store::embedded::snapshot;
 use crate::store::error::OpenError;
@@ -45,6 +45,13 @@ pub enum SavedImageError {
     Missing(PathBuf),
     #[error("{}: {what}", .path.display())]
     Invalid { path: PathBuf, what: String },
+    #[error(
+        "nothing was changed: the store has metadata of this cluster. If the brokers accept it, no restore is needed. If they reject it, \
+         stop them all, and use an empty store or another ringlog.store.prefix"
+    )]
+    NotEmpty,
+    #[error("the saved image is inconsistent: {0}")]
+    Apply(#[from] ApplyError),
     #[error(transparent)]
     Store(#[from] OpenError),
 }
@@ -75,7 +82,10 @@ impl SavedImage {
         let path = kept::new_entry(dir, &format!("{NAME}{}", end.0))?;
         let bytes = self.encode().map_err(std::io::Error::other)?;
         kept::write_checked(&path, &bytes)?;
-        let mut superseded = earlier.iter().filter(|(other, _)| *other < end);
+        // An image from before a forced restore may have the records that were given up, so it stays until it expires.
+        let is_superseded =
+            |other: Offset| (1..OFFSETS_LEFT_OUT / 2).contains(&end.0.saturating_sub(other.0));
+        let mut superseded = earlier.iter().filter(|(other, _)| is_superseded(*other));
         superseded.try_for_each(|(_, path)| disk::remove_if_present(path))
     }
 
@@ -111,15 +121,14 @@ impl SavedImage {
             name: snapshot_name(id, new_id()),
             log_id: self.log_id,
         };
-        let import = Import::new(&client, config, self.image.cluster_id());
-        import.upload(&first, &self.snapshot(id)?).await?;
+        let gaps = is_forced.then(|| skip_lost_numbers(&self.image));
+        let (image, _) = self.image.apply(&gaps.unwrap_or_default())?;
+        let import = Import::new(&client, config, image.cluster_id());
+        match import.upload(&first, &snapshot_of(&image, id)?).await {
+            Err(OpenError::InUse) => return Err(SavedImageError::NotEmpty),
+            uploaded => uploaded?,
+        }
         Ok(import.begin(&first, self.secret.as_ref()).await?)
-    }
-
-    fn snapshot(&self, id: SnapshotId) -> Result<Vec<u8>, OpenError> {
-        let now = Timestamp(reactor::wall_ms());
-        snapshot::encode(id, now, &Quorum::default(), &self.image.to_records())
-            .map_err(OpenError::FirstSnapshot)
     }
 
     fn encode(&self) -> Result<Vec<u8>, OpenError> {
@@ -135,7 +144,7 @@ impl SavedImage {
         ];
         fields.extend(self.log_id.map(|id| ("log", id.to_string())));
         fields.extend(self.secret.as_ref().map(value::secret_field));
-        Ok([value::text(&fields), vec![b'\n'], self.snapshot(id)?].concat())
+        Ok([value::text(&fields), vec![b'\n'], snapshot_of(&self.image, id)?].concat())
     }
 
     /// Parses the file's content.
@@ -163,6 +172,11 @@ impl SavedImage {
             image,
         })
     }
+}
+
+fn snapshot_of(image: &ClusterImage, id: SnapshotId) -> Result<Vec<u8>, OpenError> {
+    let now = Timestamp(reactor::wall_ms());
+    snapshot::encode(id, now, &Quorum::default(), &image.to_records()).map_err(OpenError::FirstSnapshot)
 }
 
 /// The whole images in a data directory, with their end offsets.
@@ -200,7 +214,7 @@ mod tests {
         }
     }
 
-    /// Breaks in production: a start on an old backup of the store replaces the only copy of the later metadata.
+    /// Breaks in production: a start on an old backup of the store, or after a wrong restore, replaces the only copy of the later metadata.
     #[test]
     fn only_a_later_image_replaces_a_saved_one() {
         let temp = tempfile::tempdir().unwrap();
@@ -214,6 +228,8 @@ mod tests {
         assert_eq!(found.image.position(), saved.image.position());
         assert_eq!(found.image.to_records(), saved.image.to_records());
         assert_eq!((found.log_id, found.secret), (saved.log_id, saved.secret));
+        ending_at(8 + OFFSETS_LEFT_OUT).save(dir).unwrap();
+        assert_eq!(saved_in(dir).len(), 3, "a forced restore from the older one");
     }
 
     /// Breaks in production: a restore writes a part of the metadata, and the brokers set the other topics aside.
