@@ -75,6 +75,9 @@ pub struct Core {
     pub(super) high_watermark: Offset,
     pub(super) seen: Option<Seen>,
     pub(super) role: Role,
+    /// The host replaces the log by a snapshot. Until it reports the result, this replica neither fetches nor campaigns, whatever its
+    /// role: it would write records for the old log's end behind the snapshot.
+    pub(super) is_installing: bool,
     /// This replica's disk is new, and other replicas may rely on records that it lost. It has no vote, and
     /// its epoch is not persisted.
     pub(super) is_newcomer: bool,
@@ -115,6 +118,7 @@ impl Core {
             log,
             seen: None,
             role: Role::Resigned { deadline: now },
+            is_installing: false,
             is_newcomer: false,
             has_records: config.has_records,
             founding: Founding::new(now),
@@ -168,7 +172,7 @@ impl Core {
                 self.log.forget_behind(log_start.min(self.high_watermark));
             }
             Event::SnapshotInstalled { id, voters } => self.snapshot_installed(now, id, voters),
-            Event::SnapshotUnusable { id } => self.snapshot_unusable(now, id),
+            Event::SnapshotUnusable { .. } => self.snapshot_unusable(now),
             Event::Suspect(epoch) => self.suspect(now, epoch),
             Event::ResignFor(epoch, successor) => {
                 if epoch == self.epoch {
@@ -268,6 +272,7 @@ impl Core {
 
     fn tick(&mut self, now: Instant) {
         match &self.role {
+            _ if self.is_installing => {}
             Role::Unattached { deadline, discover } => {
                 let (deadline, discover) = (*deadline, *discover);
                 if now >= deadline && self.may_lead() {
@@ -289,6 +294,7 @@ impl Core {
     /// When [`Event::Tick`] is due, unless another event comes first.
     pub fn next_deadline(&self) -> Instant {
         match &self.role {
+            _ if self.is_installing => Instant::from_nanos(u64::MAX),
             Role::Unattached { deadline, discover } if self.may_lead() => *deadline.min(discover),
             Role::Unattached { discover, .. } => *discover,
             Role::Follower(following) => match following.fetching {
@@ -297,7 +303,7 @@ impl Core {
                     (since + self.timers.fetch_wait + self.timers.request).min(following.deadline)
                 }
                 // the replica waits for its disk, not for the leader
-                Fetching::Writing(_) | Fetching::Installing(_) => Instant::from_nanos(u64::MAX),
+                Fetching::Writing(_) => Instant::from_nanos(u64::MAX),
             },
             Role::Prospective(campaign) | Role::Candidate(campaign) => campaign.deadline,
             Role::Leader(leading) => leading.next_deadline(),

@@ -75,7 +75,7 @@ impl Core {
             return;
         };
         match following.fetching {
-            Fetching::Writing(_) | Fetching::Installing(_) => return,
+            Fetching::Writing(_) => return,
             _ if now >= following.deadline => {
                 if may_lead {
                     self.become_prospective(now);
@@ -349,7 +349,7 @@ impl Core {
                 let next = position.saturating_add(part.bytes.len() as u64);
                 let is_complete = next >= part.size_bytes;
                 following.fetching = match part.bytes.is_empty() {
-                    _ if is_complete => Fetching::Installing(id),
+                    _ if is_complete => Fetching::Due(now),
                     true => Fetching::SnapshotDue(id, next, now + self.timers.retry),
                     false => Fetching::SnapshotDue(id, next, now),
                 };
@@ -359,6 +359,7 @@ impl Core {
                     bytes: part.bytes,
                 });
                 if is_complete {
+                    self.is_installing = true;
                     self.keep_log_if_rebuilt();
                     self.actions.push(Action::InstallSnapshot { id });
                 }
@@ -371,6 +372,7 @@ impl Core {
     }
 
     pub(super) fn snapshot_installed(&mut self, now: Instant, id: SnapshotId, voters: Option<VoterSet>) {
+        self.is_installing = false;
         if id.end_offset < self.high_watermark {
             self.fault(format!(
                 "a snapshot of {} was installed, and {} records were committed",
@@ -386,11 +388,10 @@ impl Core {
         }
     }
 
-    pub(super) fn snapshot_unusable(&mut self, now: Instant, id: SnapshotId) {
+    pub(super) fn snapshot_unusable(&mut self, now: Instant) {
+        self.is_installing = false;
         let again = now + self.timers.request;
-        if let Role::Follower(following) = &mut self.role
-            && following.fetching == Fetching::Installing(id)
-        {
+        if let Role::Follower(following) = &mut self.role {
             following.fetching = Fetching::Due(again);
             following.deadline = again + self.timers.fetch;
         }

@@ -64,8 +64,6 @@ pub(super) enum Fetching {
     /// A snapshot arrives in parts. The next part is due, or was requested, at this time.
     SnapshotDue(SnapshotId, u64, Instant),
     SnapshotAsked(SnapshotId, u64, Instant),
-    /// The host installs the snapshot.
-    Installing(SnapshotId),
 }
 
 #[derive(Clone, Debug)]

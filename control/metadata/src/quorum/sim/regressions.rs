@@ -439,6 +439,47 @@ fn snapshot_replaces_the_voters() {
     assert_eq!(lab.core.high_watermark(), Offset(50));
 }
 
+/// The host copies the log before it installs a snapshot, and a leader may change or resign meanwhile.
+#[test]
+fn nothing_is_fetched_until_the_snapshot_is_installed() {
+    let mut lab = Lab::new(1, start(&[1, 2, 3], &[1]));
+    let (end_offset, epoch) = (Offset(50), epoch(2));
+    let id = SnapshotId { end_offset, epoch };
+    let fetch = lab.follow(2, 2);
+    let asked = lab.answer_fetch(2, fetch, FetchOutcome::Snapshot(id));
+    let Some(Action::Ask { to: from, request }) = asked.into_iter().next() else {
+        panic!("it does not ask for the snapshot");
+    };
+    let part = Ok(SnapshotPart {
+        id,
+        size_bytes: 1,
+        position: 0,
+        bytes: Bytes::from_static(b"s"),
+    });
+    let mut view = lab.core.view();
+    let response = Response::FetchSnapshot(FetchSnapshotResponse {
+        view: view.clone(),
+        part,
+    });
+    let actions = lab.step(Event::Answered {
+        from,
+        request,
+        response,
+    });
+    assert!(actions.contains(&Action::InstallSnapshot { id }));
+    for leader in [None, Some(BrokerId(3))] {
+        (view.epoch, view.leader) = (ControllerEpoch(3), leader);
+        assert!(lab.core.adopt(lab.now, &view));
+        for _ in 0..2 {
+            let actions = lab.step(Event::Tick);
+            assert!(fetches(&actions).is_empty() && votes(&actions).is_empty());
+            lab.now += Duration::from_secs(60);
+        }
+    }
+    let actions = lab.step(Event::SnapshotInstalled { id, voters: None });
+    assert_eq!(fetches(&actions)[0].offset, end_offset);
+}
+
 /// A voter set is in force from its record on, and only as long as the record is in the log.
 #[test]
 fn truncated_voters_are_not_in_force() {
