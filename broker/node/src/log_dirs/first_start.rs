@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 use engine::directory::DirName;
 use metadata::store::embedded::LOG_DIR;
-use metadata::store::kraft::Survivor;
+use metadata::store::kraft::{SEEN_FILE, Survivor};
 use reactor::disk;
 use types::UuidText;
 use uuid::Uuid;
@@ -140,7 +140,7 @@ fn discard(dir: &Path) -> Result<(), DirectoryError> {
     let log = dir.join(LOG_DIR);
     let removed = disk::remove_dir_all(&log);
     gone(log, removed)?;
-    for name in LEFT {
+    for name in LEFT.into_iter().chain([SEEN_FILE]) {
         let path = dir.join(name);
         let removed = disk::remove_file(&path);
         gone(path, removed)?;

@@ -84,9 +84,9 @@ pub(super) struct LostDisks {
 }
 
 impl Core {
-    /// Whether this directory has neither records nor metadata.
+    /// Whether this directory has neither records nor metadata, and has lost none.
     fn is_blank(&self) -> bool {
-        !self.has_records && self.log.end() == Offset::ZERO
+        self.log.end() == Offset::ZERO && !self.has_lost_history()
     }
 
     pub(super) fn holding(&self) -> Holding {
@@ -363,10 +363,10 @@ impl Core {
                 "the disk of this voter is new, and another voter has the metadata of the cluster: not \
                  founding a second one"
             );
-        } else if self.has_records {
+        } else if self.has_lost_history() {
             tracing::warn!(
-                "this directory has partitions, but no metadata log: not founding a cluster, because \
-                 another voter may have the log"
+                "this directory has been in a cluster, but has no metadata log: not founding a cluster, because \
+                 another node may have the log"
             );
         } else {
             let silent = self.other_founders().into_iter();

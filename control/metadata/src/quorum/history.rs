@@ -48,13 +48,9 @@ impl Core {
         self.seen
     }
 
-    /// Only a directory with partitions depends on records that its log has lost.
     pub(super) fn recall(&mut self, seen: Option<Seen>) {
         self.seen =
             seen.filter(|_| !planted::is(Bug::CommitsForgotten) && !planted::is(Bug::FormattedLogFollowed));
-        if !self.has_records && self.lost_position().is_some() {
-            self.seen = None;
-        }
     }
 
     /// The position that this replica has seen, if its log does not contain it.
@@ -70,9 +66,9 @@ impl Core {
         (!is_contained && !is_rebuilt(position.epoch, self.log.last_epoch())).then_some(position)
     }
 
-    /// Whether the directory has partitions that its log may not know. As the leader, it would disown them.
+    /// Whether the directory has been part of a history that its log lacks. As the leader, it would disown the partitions of that history.
     pub(super) fn has_lost_history(&self) -> bool {
-        self.has_records && (self.log.end() == Offset::ZERO || self.lost_position().is_some())
+        self.lost_position().is_some() || (self.has_records && self.log.end() == Offset::ZERO)
     }
 
     /// Runs after each event.

@@ -8,6 +8,7 @@ use types::{BrokerId, ControllerEpoch, Offset, PartitionId, Timestamp};
 use uuid::Uuid;
 
 use super::files::Files;
+use super::seen_file::SeenFile;
 use super::{election_state, encode};
 use crate::controller::skip_lost_numbers;
 use crate::image::{ApplyError, ClusterImage, PartitionImage, TransactionAssembler, TransactionError};
@@ -43,6 +44,8 @@ pub struct Survivor {
     files: Files,
     /// The log ends within an unfinished metadata transaction.
     is_cut_off: bool,
+    /// Epoch of the committed records that the directory has had. It is later than `epoch` if the log was emptied or restored.
+    seen_epoch: ControllerEpoch,
     pub image: ClusterImage,
     pub end_offset: Offset,
     /// Epoch of the last record or of the last vote.
@@ -75,7 +78,9 @@ impl Survivor {
             next = behind;
         }
         let last_epoch = log.epochs.last().map_or(log.start.epoch, |(epoch, _)| *epoch);
+        let seen = SeenFile::open(dir).stored();
         Ok(Survivor {
+            seen_epoch: seen.map_or(last_epoch, |seen| seen.position.epoch),
             end_offset: files.end(),
             files,
             is_cut_off: transactions.is_open(),
@@ -93,7 +98,8 @@ impl Survivor {
     /// alone, and the others follow it. Removes brokers with `lost` disks from every ISR. The change is
     /// durable when this returns; if interrupted, it can be repeated.
     pub fn rebuild(self, own: Voter, lost: &BTreeSet<BrokerId>) -> Result<(), SurvivorError> {
-        let epoch = ControllerEpoch(self.epoch.0.saturating_add(REBUILD_EPOCH_GAP));
+        let known = self.epoch.max(self.seen_epoch);
+        let epoch = ControllerEpoch(known.0.saturating_add(REBUILD_EPOCH_GAP));
         let key: ReplicaKey = own.key;
         let now = Timestamp(reactor::wall_ms());
         let mut batches = Vec::new();

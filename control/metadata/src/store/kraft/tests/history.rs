@@ -1,5 +1,6 @@
 //! Broker 2 has the last copy of the metadata, because the only voter was formatted again or restored.
 
+use std::collections::BTreeSet;
 use std::fs;
 
 use super::*;
@@ -154,6 +155,38 @@ fn a_voter_whose_log_went_back_does_not_lead() {
         let said = voter.obstacle().expect("no leader");
         assert!(said.contains("rebuild-quorum"), "{said}");
     });
+}
+
+/// Breaks in production: a dedicated controller whose log was moved away founds a second log, or not even a command can make it.
+#[test]
+fn an_emptied_voter_without_partitions_leads_only_after_a_rebuild() {
+    let cluster = new_cluster();
+    run(async { drop(voter_with(&cluster, &[1]).await) });
+    // The second round has seen the epochs of a rebuild.
+    for _ in 0..2 {
+        empty_log(cluster.dir(1));
+        let seen = fs::read(cluster.dir(1).join(SEEN_FILE)).expect("reads");
+        run(async {
+            let voter = cluster.open(1);
+            for seconds in 0..60 {
+                let later = reactor::now() + Duration::from_secs(seconds);
+                let actions = voter
+                    .host()
+                    .core
+                    .borrow_mut()
+                    .step(later, crate::quorum::Event::Tick);
+                assert_eq!(actions, []);
+            }
+        });
+        assert_eq!(fs::read(cluster.dir(1).join(SEEN_FILE)).expect("reads"), seen);
+        run(async {
+            let survivor = Survivor::open(cluster.dir(1), "c").expect("opens");
+            survivor
+                .rebuild(rebuild::voter(1), &BTreeSet::new())
+                .expect("rebuilds");
+            assert_eq!(records(&voter_with(&cluster, &[2]).await), [topic(2)]);
+        });
+    }
 }
 
 /// Breaks in production: a snapshot of another history replaces the last copy.

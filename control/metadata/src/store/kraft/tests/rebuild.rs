@@ -12,7 +12,7 @@ use crate::quorum::{Entry, ReplicaKey, Voter, dynamic_voters};
 use crate::record::PartitionRecord;
 use crate::store::batch;
 
-fn voter(id: u16) -> Voter {
+pub(super) fn voter(id: u16) -> Voter {
     let member = Cluster::member(id);
     Voter {
         key: ReplicaKey::new(member.id, member.log_dirs[0]),
@@ -25,7 +25,7 @@ fn survivor(dir: &Path) -> Survivor {
 }
 
 /// Does what the command does: all other voters count as lost.
-fn rebuild(dir: &Path, id: u16) {
+pub(super) fn rebuild(dir: &Path, id: u16) {
     let survivor = survivor(dir);
     let own = BrokerId(i32::from(id));
     let voters = survivor.voters.clone().expect("the log names them");
