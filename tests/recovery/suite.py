@@ -1,6 +1,7 @@
 """Lost disks of a quorum and interrupted first starts. No cluster may be lost, and no second one may be founded."""
 
 import json
+import shutil
 import signal
 import subprocess
 import sys
@@ -290,6 +291,68 @@ def only_initial_voter(t):
         cluster.remove()
 
 
+def backups(t):
+    """The manual's steps. The voters are backed up one after another, so each copy has newer metadata than the one before."""
+    cluster = Cluster("quorum", settings=STEADY, name="backups")
+    t.keep(*cluster.nodes)
+
+    def restore_all():
+        cluster.kill_all()
+        for node in cluster.nodes:
+            node.empty_disk()
+            shutil.copytree(node.home / "backup", node.data_dir)
+
+    def start(*nodes):
+        for node in nodes:
+            node.spawn()
+        for node in nodes:
+            node.await_ready()
+
+    def check_records():
+        cluster.await_in_sync(TOPIC)
+        read = command(["kcat", "-b", cluster.bootstrap, "-C", "-t", TOPIC, "-e", "-q"])[1]
+        assert read.split() == ["1"], read
+
+    try:
+        cluster.start()
+        cluster.create_topic(TOPIC, partitions=1)
+        command(["kcat", "-b", cluster.bootstrap, "-P", "-t", TOPIC, "-X", "acks=all"], input=b"1\n")
+        for node in cluster.nodes:
+            topic = f"before-{node.id}"
+            cluster.create_topic(topic, partitions=1)
+            cluster.await_in_sync(TOPIC, topic)
+            command(["kcat", "-b", cluster.bootstrap, "-P", "-t", topic, "-X", "acks=all"], input=b"1\n")
+            node.stop()
+            shutil.copytree(node.data_dir, node.home / "backup")
+            node.start()
+        with t.case("all voters are restored from backups: they start with the newest metadata"):
+            restore_all()
+            by_age = sorted(cluster.nodes, key=lambda node: json.loads(rebuild(node, "--json")[1])["end_offset"])
+            start(by_age[-1], by_age[0])
+            start(by_age[1])
+            check_records()
+            cluster.await_in_sync("before-3")
+        with t.case("the older backups start first: the newest refuses them, and rejoins as its error says"):
+            restore_all()
+            for _ in range(3):  # so that their epoch is after that of broker 3, which could otherwise win an election
+                cluster.kill_all()
+                start(cluster[1], cluster[2])
+            newest = cluster[3]
+            newest.spawn()
+            wait_until(lambda: "To rejoin the running quorum" in newest.output(), "broker 3 to refuse the leader")
+            newest.kill()
+            aside = newest.home / "aside"
+            aside.mkdir()
+            for path in [newest.data_dir / "metadata.quorum", *(newest.data_dir / "__cluster_metadata-0").iterdir()]:
+                path.rename(aside / path.name)
+            newest.start()
+            cluster.vote_again(newest.id)
+            check_records()
+            assert [path.name.startswith("before-3-0") for path in strays(newest)] == [True], strays(newest)
+    finally:
+        cluster.remove()
+
+
 def run(t):
     if TARGET == "kafka":
         with t.case("disks and first starts"):
@@ -300,4 +363,5 @@ def run(t):
     secured_voters(t)
     lost_partitions(t)
     only_initial_voter(t)
+    backups(t)
     returning.run(t)

@@ -169,5 +169,8 @@ impl Core {
     }
 }
 
-const REMEDY: &str = "Stop all nodes, and give the voters their original disks. If these are lost, run `ringlog cluster rebuild-quorum` on \
-                      the node with the newest metadata";
+/// For a node whose metadata is newer than the quorum's.
+pub(crate) const REMEDY: &str = "To keep this node's metadata, stop all nodes, and give the voters their original disks, or run \
+    `ringlog cluster rebuild-quorum` on the node with the newest metadata. To rejoin the running quorum instead, copy this node's \
+    directories, move `metadata.quorum` and the files in `__cluster_metadata-0` to another place, and start it. See \"Rejoin a quorum \
+    that has older metadata\" in docs/operate/disaster-recovery.md";

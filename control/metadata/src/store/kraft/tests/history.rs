@@ -189,6 +189,17 @@ fn an_emptied_voter_without_partitions_leads_only_after_a_rebuild() {
     }
 }
 
+/// Breaks in production: the error's advice for a single node does not work.
+#[test]
+fn a_broker_rejoins_without_its_log_and_its_note() {
+    let cluster = restored_cluster();
+    let said = refusal(&cluster, &[]);
+    assert!(said.contains(SEEN_FILE) && said.contains(LOG_DIR), "{said}");
+    empty_log(cluster.dir(2));
+    fs::remove_file(cluster.dir(2).join(SEEN_FILE)).expect("removes");
+    commit(&cluster, &[4]);
+}
+
 /// Breaks in production: a snapshot of another history replaces the last copy.
 #[test]
 fn a_snapshot_leaves_a_copy_of_the_log() {
