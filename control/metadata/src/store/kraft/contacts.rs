@@ -1,7 +1,7 @@
 //! When each voter was last heard, and whether the log can therefore be written. For operators; elections use
 //! their own timers.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use reactor::Instant;
 use types::{BrokerId, ControllerEpoch, Offset};
 
 use super::host::Host;
-use crate::quorum::{Event, NoAnswer, ReplicaState, Request, VoterSet};
+use crate::quorum::{Event, NoAnswer, REMEDY, ReplicaState, Request, VoterSet};
 
 /// More than a cluster has dedicated controllers that are no voters, so that those cannot displace all brokers.
 const OBSERVERS_MAX: usize = 16;
@@ -25,6 +25,8 @@ pub(super) struct Contacts {
     known: RefCell<BTreeMap<BrokerId, Contact>>,
     /// The latest fetches of observers, the newest last.
     observers: RefCell<VecDeque<(BrokerId, Instant)>>,
+    /// A leader that refuses this replica's fetches, because its own epoch is earlier.
+    earlier_leader: Cell<Option<(BrokerId, ControllerEpoch)>>,
 }
 
 #[derive(Copy, Clone, Debug, Default)]
@@ -60,11 +62,13 @@ impl Contacts {
             silence_timeout: fetch_timeout * 2,
             known: RefCell::default(),
             observers: RefCell::default(),
+            earlier_leader: Cell::default(),
         }
     }
 
-    /// Notes a request, an answer or a missing answer.
-    pub(super) fn note(&self, now: Instant, event: &Event, voters: &VoterSet) {
+    /// Notes a request, an answer or a missing answer. `epoch` is this replica's.
+    pub(super) fn note(&self, now: Instant, event: &Event, voters: &VoterSet, epoch: ControllerEpoch) {
+        self.note_earlier_leader(event);
         let (id, is_heard, is_refused) = match event {
             Event::Asked { request, .. } => (asker(request), true, false),
             Event::Answered { from, .. } => (*from, true, false),
@@ -72,13 +76,8 @@ impl Contacts {
             _ => return,
         };
         if voters.get(id).is_none() {
-            if matches!(
-                event,
-                Event::Asked {
-                    request: Request::Fetch(_) | Request::FetchSnapshot(_),
-                    ..
-                }
-            ) {
+            // An observer with a later epoch follows none of these voters, even if it reaches all of them.
+            if fetch_epoch(event).is_some_and(|fetched| fetched <= epoch) {
                 let mut observers = self.observers.borrow_mut();
                 observers.retain(|(known, _)| *known != id);
                 if observers.len() == OBSERVERS_MAX {
@@ -94,6 +93,23 @@ impl Contacts {
         if is_heard {
             contact.heard_at = Some(now);
         }
+    }
+
+    fn note_earlier_leader(&self, event: &Event) {
+        let others = |id: BrokerId| self.earlier_leader.get().filter(|(leader, _)| *leader != id);
+        self.earlier_leader.set(match event {
+            Event::Answered {
+                from,
+                request: Request::Fetch(fetch),
+                response,
+            } => match response.view() {
+                view if view.epoch >= fetch.epoch => None,
+                view if view.leader == Some(*from) => Some((*from, view.epoch)),
+                _ => others(*from),
+            },
+            Event::Unanswered { to, .. } => others(*to),
+            _ => return,
+        });
     }
 
     pub(super) fn last_observer_fetch(&self, is_meant: &dyn Fn(BrokerId) -> bool) -> Option<Instant> {
@@ -123,6 +139,18 @@ impl Contacts {
             })
         });
         silent.collect()
+    }
+}
+
+/// The sender's epoch, if the event is a request for the log.
+fn fetch_epoch(event: &Event) -> Option<ControllerEpoch> {
+    let Event::Asked { request, .. } = event else {
+        return None;
+    };
+    match request {
+        Request::Fetch(request) => Some(request.epoch),
+        Request::FetchSnapshot(request) => Some(request.epoch),
+        Request::Vote(_) | Request::BeginQuorumEpoch(_) | Request::EndQuorumEpoch(_) => None,
     }
 }
 
@@ -167,11 +195,19 @@ impl Host {
             }
             Some(leader) if !self.contacts.is_silent(now, leader) => return None,
             Some(leader) => format!("the quorum's leader, broker {}, does not answer", leader.0),
-            None => match core.lack() {
-                Some(lack) => format!(
-                    "{lack}, so it waits for a leader. If no node has a newer log, `ringlog cluster rebuild-quorum` accepts the loss"
+            None => match (core.lack(), self.contacts.earlier_leader.get()) {
+                (_, Some((leader, epoch))) => {
+                    return Some(format!(
+                        "node {leader} leads the quorum in epoch {epoch}, but this node has reached epoch {}. If that lasts, the voters \
+                         were restored from old copies, and this node may have the last copy of the metadata. {REMEDY}",
+                        core.epoch()
+                    ));
+                }
+                (Some(lack), None) => format!(
+                    "{lack}, so it waits for a leader. If none comes, run `ringlog cluster rebuild-quorum` on the node with the newest \
+                     metadata, which accepts the loss of later changes"
                 ),
-                None => format!("the quorum has no leader in epoch {}", core.epoch()),
+                (None, None) => format!("the quorum has no leader in epoch {}", core.epoch()),
             },
         };
         let silent = self.contacts.silent(now, own, core.voters());
@@ -242,6 +278,7 @@ mod tests {
             silence_timeout: Duration::from_secs(1),
             known: RefCell::default(),
             observers: RefCell::default(),
+            earlier_leader: Cell::default(),
         };
         let request = || {
             Request::EndQuorumEpoch(EndQuorumEpoch {
@@ -264,10 +301,25 @@ mod tests {
             (told(&silent), silent.first().map(|first| first.since))
         };
         assert_eq!(silent(900), (String::new(), None), "nobody has had the time yet");
-        contacts.note(at(900), &asked, &voters);
-        contacts.note(at(950), &unanswered(3, NoAnswer::Refused), &voters);
-        contacts.note(at(950), &unanswered(4, NoAnswer::Lost), &voters);
-        contacts.note(at(950), &unanswered(77, NoAnswer::Refused), &voters);
+        contacts.note(at(900), &asked, &voters, ControllerEpoch(1));
+        contacts.note(
+            at(950),
+            &unanswered(3, NoAnswer::Refused),
+            &voters,
+            ControllerEpoch(1),
+        );
+        contacts.note(
+            at(950),
+            &unanswered(4, NoAnswer::Lost),
+            &voters,
+            ControllerEpoch(1),
+        );
+        contacts.note(
+            at(950),
+            &unanswered(77, NoAnswer::Refused),
+            &voters,
+            ControllerEpoch(1),
+        );
         let refused = "voter 3 at h:9193 refuses the connection";
         assert_eq!(silent(960), (refused.to_owned(), Some(at(0))));
         let both = format!("{refused}, voter 4 at h:9194 does not answer");

@@ -184,8 +184,11 @@ impl Host {
     }
 
     pub(super) fn step(&self, event: Event) {
-        self.contacts
-            .note(reactor::now(), &event, self.core.borrow().voters());
+        {
+            let core = self.core.borrow();
+            self.contacts
+                .note(reactor::now(), &event, core.voters(), core.epoch());
+        }
         // The step fails only if the disk is full, and then leaves the core's state unchanged. The sender
         // will retry.
         let _refused = self.try_step(|core, now| Ok(core.step(now, event)));

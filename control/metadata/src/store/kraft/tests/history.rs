@@ -189,6 +189,29 @@ fn an_emptied_voter_without_partitions_leads_only_after_a_rebuild() {
     }
 }
 
+/// Breaks in production: the broker with the last copy reports a quorum without a leader, and makes its leader resign.
+#[test]
+fn a_broker_with_a_later_epoch_names_the_restored_leader() {
+    let cluster = new_cluster();
+    commit(&cluster, &[1]);
+    let backup = copy_of(cluster.dir(1));
+    commit(&cluster, &[2]);
+    commit(&cluster, &[3]);
+    restore(cluster.dir(1), &backup);
+    run(async {
+        let voter = voter_with(&cluster, &[]).await;
+        let epoch = voter.lead(None).await.expect("leads");
+        let broker = cluster.open_with(2, true);
+        while !broker.obstacle().is_some_and(|said| said.contains("last copy")) {
+            reactor::sleep(Duration::from_millis(10)).await;
+        }
+        let said = broker.obstacle().expect("no leader");
+        let named = format!("node 1 leads the quorum in epoch {epoch},");
+        assert!(said.starts_with(&named), "{said}");
+        assert_eq!(voter.last_observer_fetch(&|_| true), None);
+    });
+}
+
 /// Breaks in production: the error's advice for a single node does not work.
 #[test]
 fn a_broker_rejoins_without_its_log_and_its_note() {
