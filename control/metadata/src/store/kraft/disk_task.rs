@@ -2,12 +2,12 @@
 
 use std::cell::RefCell;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::rc::Weak;
 
 use bytes::Bytes;
-use engine::log::is_disk_failure;
-use reactor::oneshot;
+use engine::log::{is_disk_failure, is_disk_full};
+use reactor::{disk, oneshot};
 use types::Offset;
 
 use super::files::InstallError;
@@ -132,7 +132,7 @@ impl Host {
                 let dir = self.files.borrow().dir.clone();
                 let name = format!("before-rebuild-{}", self.files.borrow().end());
                 let copied = keep_copy(dir.clone(), name.clone()).await;
-                copied.map_err(|error| LogFault::new("copy", &dir, &error))?;
+                copied.map_err(|error| LogFault::new("copy", &dir, &with_needed_space(&dir, error)))?;
                 tracing::warn!(
                     folder = kept::FOLDER,
                     name,
@@ -184,6 +184,21 @@ impl Host {
 
 async fn keep_copy(log: PathBuf, name: String) -> std::io::Result<()> {
     reactor::background(move || kept::copy_log(&log, &name)).await
+}
+
+/// Explains why a full disk stops a replica that follows a rebuilt quorum.
+fn with_needed_space(log: &Path, error: io::Error) -> io::Error {
+    if !is_disk_full(&error) {
+        return error;
+    }
+    let files = disk::read_dir(log).unwrap_or_default().into_iter();
+    let sizes = files.filter_map(|file| Some(disk::stat(&log.join(file.name)).ok()?.len));
+    io::Error::other(format!(
+        "the disk is full. The quorum was rebuilt and lacks records of this log, so this node first keeps a copy of the log in {}. \
+         The log is unchanged. Make {} MiB of space on this disk, and start the node again",
+        kept::FOLDER,
+        sizes.sum::<u64>().div_ceil(1 << 20) + 1
+    ))
 }
 
 /// Names the copy from before the last snapshot of a leader. A snapshot does not prove that its log had this replica's records.

@@ -106,6 +106,47 @@ fn a_full_disk_takes_the_leaders_snapshot_and_a_truncation() {
     });
 }
 
+/// Breaks in production: a broker exits at every start after a rebuild, and the operator does not learn what it needs.
+#[test]
+fn a_replica_asks_for_space_to_keep_its_log_after_a_rebuild() {
+    let (cluster, disk) = (Cluster::new(3, 4), SimDisk::new());
+    for (number, ids) in [(1, &[1, 2, 3, 4][..]), (2, &[2, 3, 4])] {
+        LocalNetwork::forget();
+        simulate(&disk, async {
+            let logs = Vec::from_iter(ids.iter().map(|id| cluster.open(*id)));
+            let (index, epoch) = leader(&logs).await;
+            let appended = logs[index]
+                .append(epoch, &[topic(number)])
+                .await
+                .expect("appends");
+            for log in &logs {
+                until(log, appended.last_offset.next()).await;
+            }
+        });
+    }
+    LocalNetwork::forget();
+    simulate(&disk, async {
+        rebuild::rebuild(cluster.dir(1), 1);
+        let voter = [cluster.open(1)];
+        leader(&voter).await;
+        disk.fill();
+        let said = cluster
+            .open(4)
+            .caught_up()
+            .await
+            .expect_err("no copy")
+            .to_string();
+        assert!(said.contains("MiB of space on this disk"), "{said}");
+        let kept = Survivor::open(cluster.dir(4), "c").expect("opens");
+        assert_eq!(kept.image.topic_count(), 2);
+
+        disk.unfill();
+        let broker = cluster.open(4);
+        broker.caught_up().await.expect("with space");
+        assert_eq!(records(&broker), [topic(1)]);
+    });
+}
+
 /// Breaks in production: the controller's full disk stops all changes, or full disks leave no controller.
 #[test]
 fn a_leader_hands_over_once_when_its_reserve_is_half_used() {
