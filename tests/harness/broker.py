@@ -44,10 +44,11 @@ COMMON_SETTINGS = {"group.initial.rebalance.delay.ms": "300"}
 HANDED_OUT = open(Path(tempfile.gettempdir()) / f"ringlog-test-ports-{os.getuid()}", "a")
 # The addresses of the voters and of a mirror's source are part of the data in tests/released, so no suite may take their ports.
 RELEASED_VOTERS = {1: 21921, 2: 21922, 3: 21923}
+RELEASED_SOLE_VOTER = 21918
 RELEASED_SOURCE = 21910
 # Browsers refuse to connect to this port, so no console may get it.
 UNSAFE_PORT = 10080
-handed_out = {UNSAFE_PORT, RELEASED_SOURCE, *RELEASED_VOTERS.values()}  # a process does not see its own locks
+handed_out = {UNSAFE_PORT, RELEASED_SOLE_VOTER, RELEASED_SOURCE, *RELEASED_VOTERS.values()}  # a process does not see its own locks
 
 
 def free_port():

@@ -1,5 +1,6 @@
 """A program written for a release works with this version, and this version opens the data directories of a release."""
 
+import shutil
 import sys
 from pathlib import Path
 
@@ -8,9 +9,10 @@ sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, whic
 import balancing
 import data
 import interface
+import moves
 import round_trip
 import upgrade
-from broker import RELEASED_SOURCE, RELEASED_VOTERS, RINGLOG, TARGET, Broker, StartFailed, free_port
+from broker import RELEASED_SOLE_VOTER, RELEASED_SOURCE, RELEASED_VOTERS, RINGLOG, TARGET, Broker, StartFailed, free_port
 from shell import Shell
 from suite import Skip, command
 
@@ -18,6 +20,8 @@ RELEASES = sorted(path for path in Path(__file__).resolve().parent.iterdir() if 
 # Releases that started with settings that are rejected now.
 TOLERANT_RELEASES = ["f5ad895", "9327fa14"]
 FORMERLY_IGNORED = {"principal.builder.class": "com.example.Names"}
+# A log directory in the data of a release links to its journal there.
+RELEASED_JOURNAL = Path("/tmp/ringlog-released-journal")
 REFUSAL = "principal.builder.class: not supported"
 
 
@@ -43,10 +47,14 @@ def run(t):
             tiered(t, release, home)
         if (release / "expected-standby").exists():
             standby(t, release, home)
+        if (release / "expected-moved").exists():
+            moved(t, release, home)
     new_directory(t)
     for name, old in upgrade.released_programs(t):
         upgrade.run(t, name, old)
         round_trip.run(t, name, old)
+        if name == upgrade.LAST_RELEASE:
+            moves.run(t, name, old)
         if name == upgrade.RELEASE_WITHOUT_BALANCER:
             balancing.run(t, name, old)
 
@@ -167,6 +175,22 @@ def standby(t, release, home):
         found = data.found(broker)
         assert found == data.expected(release, "standby"), found
         assert (broker.stop(), source.stop()) == (0, 0)
+
+
+def moved(t, release, home):
+    with t.case(f"{release.name}: a killed broker with a journal elsewhere, whose metadata has moved to a quorum, opens completely"):
+        next_store = f"quorum://1@127.0.0.1:{RELEASED_SOLE_VOTER}"
+        broker = t.broker({**data.SETTINGS, "ringlog.journal.dir": RELEASED_JOURNAL, "ringlog.store.next": next_store}, start=False)
+        broker.data_dir = home / "moved/data"
+        shutil.rmtree(RELEASED_JOURNAL, ignore_errors=True)
+        shutil.move(home / "moved/journal", RELEASED_JOURNAL)
+        try:
+            broker.start()
+            found = data.found(broker)
+            assert found == data.expected(release, "moved"), found
+            assert broker.stop() == 0
+        finally:
+            shutil.rmtree(RELEASED_JOURNAL)
 
 
 def quorum(t, release, home):

@@ -12,8 +12,8 @@ from certificates import Certificates
 from cluster import STEADY
 from suite import command, wait_until
 
-LAST_RELEASE = "a2acb65c"
-PREVIOUS_RELEASE = "0fd8a07e"
+LAST_RELEASE = "a81a2aaf"
+PREVIOUS_RELEASES = ["a2acb65c", "0fd8a07e"]
 RELEASE_WITHOUT_BALANCER = "bf762b75"
 # It lacks the protections between brokers and the probe /in-sync, and ignored settings that are rejected now.
 EARLIER_RELEASE = "9327fa14"
@@ -37,7 +37,7 @@ COMMON_CLUSTERS = [
 LATER_CLUSTERS = [("quorum", "Kafka's TLS and a secret", KAFKAS_TLS | SECRET | AUTHORIZER), *COMMON_CLUSTERS]
 CLUSTERS = {
     LAST_RELEASE: LATER_CLUSTERS,
-    PREVIOUS_RELEASE: LATER_CLUSTERS,
+    **dict.fromkeys(PREVIOUS_RELEASES, LATER_CLUSTERS),
     RELEASE_WITHOUT_BALANCER: LATER_CLUSTERS,
     EARLIER_RELEASE: [
         ("quorum", "Kafka's TLS and a secret", KAFKAS_TLS | SECRET | AUTHORIZER | FOREIGN),
