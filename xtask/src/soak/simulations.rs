@@ -39,6 +39,8 @@ const ROUND: &[(&str, u64)] = &[
     ("takeover", 10),
     ("restarts", 5),
     ("store-move", 12),
+    ("store-mistakes", 12),
+    ("controllers", 10),
     ("full-store", 10),
     ("full-disk", 40),
     ("liveness", 20),

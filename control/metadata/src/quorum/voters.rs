@@ -55,7 +55,7 @@ impl VoterSet {
     }
 
     /// Id for a log that these voters found. One half is `random`, because `kafka-storage format` gives new disks the same directory ids
-    /// again. The other half identifies the founders, for [`VoterSet::has_founded`].
+    /// again. The other half identifies the founders, for `has_founded`.
     pub fn new_log_id(&self, random: u64) -> Uuid {
         let (founders, rest) = self.derived_log_id().as_u64_pair();
         Uuid::from_u64_pair(
