@@ -318,10 +318,8 @@ def backups(t):
         cluster.create_topic(TOPIC, partitions=1)
         command(["kcat", "-b", cluster.bootstrap, "-P", "-t", TOPIC, "-X", "acks=all"], input=b"1\n")
         for node in cluster.nodes:
-            topic = f"before-{node.id}"
-            cluster.create_topic(topic, partitions=1)
-            cluster.await_in_sync(TOPIC, topic)
-            command(["kcat", "-b", cluster.bootstrap, "-P", "-t", topic, "-X", "acks=all"], input=b"1\n")
+            cluster.create_topic(f"before-{node.id}", partitions=1)
+            cluster.await_in_sync(TOPIC, f"before-{node.id}")
             node.stop()
             shutil.copytree(node.data_dir, node.home / "backup")
             node.start()
@@ -341,14 +339,11 @@ def backups(t):
             newest.spawn()
             wait_until(lambda: "To rejoin the running quorum" in newest.output(), "broker 3 to refuse the leader")
             newest.kill()
-            aside = newest.home / "aside"
-            aside.mkdir()
-            for path in [newest.data_dir / "metadata.quorum", *(newest.data_dir / "__cluster_metadata-0").iterdir()]:
-                path.rename(aside / path.name)
+            newest.data_dir.rename(newest.home / "aside")
             newest.start()
             cluster.vote_again(newest.id)
+            vote(cluster, "elect-leaders", "--unclean", TOPIC, check=False)  # needed if broker 3 was the last in sync
             check_records()
-            assert [path.name.startswith("before-3-0") for path in strays(newest)] == [True], strays(newest)
     finally:
         cluster.remove()
 

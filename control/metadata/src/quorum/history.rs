@@ -169,8 +169,9 @@ impl Core {
     }
 }
 
-/// For a node whose metadata is newer than the quorum's.
+/// For a node whose metadata is newer than the quorum's. It must not rejoin with its partitions: their logs may have leader epochs that
+/// the quorum has yet to assign.
 pub(crate) const REMEDY: &str = "To keep this node's metadata, stop all nodes, and give the voters their original disks, or run \
-    `ringlog cluster rebuild-quorum` on the node with the newest metadata. To rejoin the running quorum instead, copy this node's \
-    directories, move `metadata.quorum` and the files in `__cluster_metadata-0` to another place, and start it. See \"Rejoin a quorum \
-    that has older metadata\" in docs/operate/disaster-recovery.md";
+    `ringlog cluster rebuild-quorum` on the node with the newest metadata. To rejoin the running quorum instead, move this node's whole \
+    log directories to another place, keep them, and start it on empty ones. First read \"Rejoin a quorum that has older metadata\" in \
+    docs/operate/disaster-recovery.md";

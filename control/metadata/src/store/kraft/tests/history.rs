@@ -214,12 +214,11 @@ fn a_broker_with_a_later_epoch_names_the_restored_leader() {
 
 /// Breaks in production: the error's advice for a single node does not work.
 #[test]
-fn a_broker_rejoins_without_its_log_and_its_note() {
+fn a_broker_rejoins_with_an_empty_directory() {
     let cluster = restored_cluster();
     let said = refusal(&cluster, &[]);
-    assert!(said.contains(SEEN_FILE) && said.contains(LOG_DIR), "{said}");
-    empty_log(cluster.dir(2));
-    fs::remove_file(cluster.dir(2).join(SEEN_FILE)).expect("removes");
+    assert!(said.contains("start it on empty ones"), "{said}");
+    restore(cluster.dir(2), &[]);
     commit(&cluster, &[4]);
 }
 
