@@ -380,9 +380,16 @@ impl File {
     /// Reserves disk blocks for a range. The file's length stays the same. Does nothing if the file system cannot do
     /// it, or has no disk.
     pub fn allocate(&self, offset: u64, len: u64) -> io::Result<()> {
-        let allocated = match &self.kind {
+        match &self.kind {
             // tmpfs would allocate each page now, which blocks the thread for milliseconds per MiB.
             Kind::Os(os) if FileSystemType::of(os) == FileSystemType::Tmpfs => Ok(()),
+            _ => self.reserve(offset, len),
+        }
+    }
+
+    /// [`File::allocate`] for a caller that must be able to write when the file system is full. It also takes the pages of a tmpfs.
+    pub fn reserve(&self, offset: u64, len: u64) -> io::Result<()> {
+        let allocated = match &self.kind {
             Kind::Os(os) => sys::file::allocate(os, offset, len),
             #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.allocate(offset, len),

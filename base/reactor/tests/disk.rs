@@ -139,3 +139,13 @@ fn tmpfs_allocates_nothing_ahead() {
     file.allocate(0, 1 << 22).expect("allocate");
     assert_eq!(file.allocated_bytes().expect("size"), 0);
 }
+
+/// Breaks in production: a broker on a full tmpfs exits at the next page of its metadata log, and never learns of a deletion.
+#[test]
+fn tmpfs_keeps_a_reserve() {
+    let dir = tempfile::tempdir_in("/dev/shm").expect("a directory");
+    let file = File::open(&dir.path().join("log"), OpenMode::CreateNew).expect("open");
+    file.reserve(0, 1 << 20).expect("reserve");
+    assert!(file.allocated_bytes().expect("size") >= 1 << 20);
+    assert_eq!(file.len().expect("length"), 0);
+}

@@ -37,7 +37,7 @@ pub(in crate::store) fn fits(file: &File, position: u64, bytes: u64, spare_bytes
             return true;
         }
         if !file
-            .allocate(position, bytes + ahead)
+            .reserve(position, bytes + ahead)
             .is_err_and(|error| is_disk_full(&error))
         {
             return true;
