@@ -11,7 +11,7 @@ use types::{StoreAction, StoreStatus};
 
 use crate::access::{Access, pause};
 use crate::cluster::{CONTROL_PORT, Cluster};
-use crate::invariants::MOVED;
+use crate::invariants::{LIVENESS, MOVED};
 use crate::plan::StoreKind;
 use crate::{requests, steps};
 
@@ -121,29 +121,37 @@ pub async fn create_topics(access: Rc<Access>, round: usize, created: Rc<RefCell
     }
 }
 
+/// A broker that was cut off may still be reading the log, so each gets the time of a step.
 pub fn check_topics(cluster: &mut Cluster, created: Vec<String>) -> Result<(), Violation> {
-    let broker_count = cluster.brokers.len();
-    let missing = steps::run(cluster, "all brokers list their topics", async move |access| {
+    let (broker_count, missing) = (cluster.brokers.len(), Rc::new(RefCell::new(None)));
+    let last_missing = missing.clone();
+    let listed = steps::run(cluster, "all brokers list their topics", async move |access| {
         let all = kafka_protocol::messages::MetadataRequest::default().with_topics(None);
         for broker in 0..broker_count {
-            let topics = access.ask(broker, &all).await.expect("an answer").topics;
-            let is_listed = |name: &&String| {
-                topics
-                    .iter()
-                    .any(|topic| topic.name.as_ref().is_some_and(|own| own.as_str() == *name))
-            };
-            if let Some(name) = created.iter().find(|name| !is_listed(name)) {
-                return Some(format!("broker {} lacks {name}", broker + 1));
+            loop {
+                let topics = access.ask(broker, &all).await.expect("an answer").topics;
+                let names = Vec::from_iter(
+                    topics
+                        .iter()
+                        .filter_map(|topic| Some(topic.name.as_ref()?.as_str())),
+                );
+                let Some(name) = created.iter().find(|name| !names.contains(&name.as_str())) else {
+                    break;
+                };
+                last_missing.replace(Some(format!("broker {} lacks {name}", broker + 1)));
+                pause().await;
             }
         }
-        None
-    })?;
-    missing.map_or(Ok(()), |text| {
-        Err(Violation {
-            invariant: MOVED,
-            text,
-        })
-    })
+    });
+    listed.map_err(
+        |violation| match missing.take().filter(|_| violation.invariant == LIVENESS) {
+            Some(text) => Violation {
+                invariant: MOVED,
+                text,
+            },
+            None => violation,
+        },
+    )
 }
 
 pub fn count(cluster: &Cluster, case: &'static str) {

@@ -193,6 +193,12 @@ impl CallRouter {
                 let _changed_or_late = reactor::timeout(left(give_up), changed).await;
                 continue;
             };
+            // Timeline otherwise: the voters were restored from old copies. Their leader creates a topic for this broker's client, just
+            // before this broker refuses its log.
+            if !matches!(request, Request::BrokerHeartbeat(_)) && !self.state.log().follows_controller() {
+                self.pause(give_up).await;
+                continue;
+            }
             let reply = match self.link(&controller).await {
                 Ok(peer) => self.ask(peer, &question, controller.epoch).await,
                 Err(error) => Err(error),
@@ -200,7 +206,7 @@ impl CallRouter {
             match reply {
                 Ok(reply) => {
                     self.state.trust(controller.epoch);
-                    match self.interpret(request, &reply, give_up).await {
+                    match self.interpret(request, &reply, controller.epoch, give_up).await {
                         Some(outcome) => return Some(outcome),
                         None => self.pause(give_up).await,
                     }
@@ -250,10 +256,20 @@ impl CallRouter {
         let _changed_or_late = reactor::timeout(left(give_up).min(RETRY_PAUSE), changed).await;
     }
 
-    /// `None`: ask again.
-    async fn interpret(&self, request: &Request, reply: &[u8], give_up: Instant) -> Option<Outcome> {
+    /// `None`: ask again. The request was meant for the controller of the epoch `asked`.
+    async fn interpret(
+        &self,
+        request: &Request,
+        reply: &[u8],
+        asked: ControllerEpoch,
+        give_up: Instant,
+    ) -> Option<Outcome> {
         match Reply::decode(reply) {
-            Ok(Reply::Decided { response, offset }) => {
+            // The node was restored from an old copy, so its decision is no part of this broker's log.
+            Ok(Reply::Decided {
+                epoch: Some(epoch), ..
+            }) if epoch < asked => Some(Err(CallError::NoController)),
+            Ok(Reply::Decided { response, offset, .. }) => {
                 let offset = Offset(offset);
                 // The caller may look for the result on this broker, so wait until its shards have it. Do not
                 // wait for a heartbeat: its answer proves that the controller lives, however late its log is

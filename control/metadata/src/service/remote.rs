@@ -69,7 +69,8 @@ impl RemoteCalls {
     }
 
     async fn decide(&self, request: Request) -> Reply {
-        if self.state.leading().is_none() {
+        let epoch = self.state.leading();
+        if epoch.is_none() {
             return self.not_controller();
         }
         let (answer, outcome): (_, oneshot::Receiver<Outcome>) = reactor::oneshot();
@@ -80,6 +81,7 @@ impl RemoteCalls {
             Ok(decided) => Reply::Decided {
                 response: Box::new(decided.response),
                 offset: decided.offset.0,
+                epoch,
             },
             Err(CallError::NoController) => self.not_controller(),
             Err(error) => Reply::of(error),

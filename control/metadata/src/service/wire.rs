@@ -41,6 +41,9 @@ pub(super) enum Reply {
     Decided {
         response: Box<Response>,
         offset: i64,
+        /// The controller's epoch when it took the request. Releases up to 0.6.0 send none.
+        #[serde(default)]
+        epoch: Option<ControllerEpoch>,
     },
     Refused(ApiError),
     /// Ask the `known` controller instead.

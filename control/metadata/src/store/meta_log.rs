@@ -356,6 +356,14 @@ impl MetaLog {
         }
     }
 
+    /// Whether the controller's log is known to continue this member's. A replica of a quorum learns that from its first fetch.
+    pub fn follows_controller(&self) -> bool {
+        match self {
+            MetaLog::Embedded(_) | MetaLog::Shared(_) => true,
+            MetaLog::Quorum(log) => log.follows_controller(),
+        }
+    }
+
     /// Waits until the controller or its epoch differs from `seen`.
     pub async fn controller_changed(&self, seen: Option<&Leadership>) -> Option<Leadership> {
         match self {

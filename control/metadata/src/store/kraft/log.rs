@@ -185,6 +185,11 @@ impl QuorumMetaLog {
         self.host().controller()
     }
 
+    /// See [`crate::store::MetaLog::follows_controller`].
+    pub fn follows_controller(&self) -> bool {
+        self.host().core.borrow().is_log_accepted()
+    }
+
     pub async fn controller_changed(&self, seen: Option<&Leadership>) -> Option<Leadership> {
         loop {
             let changed = self.host().changed.notified();
