@@ -6,12 +6,15 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
+use engine::batch::BatchBuilder;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::{FetchRequest, FindCoordinatorRequest, MetadataRequest, TopicName};
 use kafka_protocol::protocol::{Request, StrBytes};
 use net::client::{Client, ClientError, ClientOptions};
+use net::produce::{ProducePartition, ProduceRequest, ProduceTopic};
+use types::{Offset, Timestamp};
 use uuid::Uuid;
 
 use crate::model::Model;
@@ -39,6 +42,27 @@ impl Leaders {
     pub fn of(&self, partition: usize) -> Option<(usize, i32)> {
         let leader = self.of.get(partition)?;
         Some((leader.broker?, leader.epoch))
+    }
+
+    /// A request with one record of this size, from a producer that is not idempotent. It does not wait for slow followers.
+    pub fn produce(&self, partition: usize, acks: i16, value_bytes: usize) -> ProduceRequest {
+        let mut batch = BatchBuilder::new(Offset(0));
+        batch.append(Timestamp(reactor::wall_ms()), None, Some(&vec![0; value_bytes]));
+        let partition = ProducePartition {
+            index: partition as i32,
+            records: Some(batch.build().expect("a batch of one record")),
+        };
+        let topic = ProduceTopic {
+            name: StrBytes::from_static_str(TOPIC),
+            topic_id: self.topic_id,
+            partitions: vec![partition],
+        };
+        ProduceRequest {
+            transactional_id: None,
+            acks,
+            timeout_ms: 100,
+            topics: vec![topic],
+        }
     }
 
     /// A consumer's request for the records of one partition, without a fetch session.

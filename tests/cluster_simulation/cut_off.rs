@@ -1,10 +1,14 @@
 //! A broker that is cut off keeps no client and no other broker waiting. A cluster that merely has no controller keeps its leaders.
+//! In both cases, a leader appends no record that it is about to reject.
 
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use kafka_protocol::messages::{InitProducerIdRequest, TransactionalId};
+use metadata::controller::InternalTopic;
 use reactor::sim::seeds::Violation;
+use types::ErrorCode;
 
 use crate::access::{Access, Leaders, TOPIC, pause};
 use crate::cluster::{Cluster, Ways};
@@ -92,6 +96,9 @@ fn an_isolated_leader_sends_its_clients_away(cluster: &mut Cluster) -> Result<()
     steps::step(cluster, A_WHILE)?;
     assert_eq!(named_leader(cluster, 0)?, Some(follower));
     assert_eq!(named_leader(cluster, leader)?, None);
+    // An appended record would wait for the follower, and get REQUEST_TIMED_OUT.
+    assert_eq!(write(cluster, -1)?, Some((ErrorCode::NotLeaderOrFollower, -1)));
+    assert_eq!(write(cluster, 0)?, None);
     ask(
         cluster,
         leader,
@@ -105,11 +112,30 @@ fn an_isolated_leader_sends_its_clients_away(cluster: &mut Cluster) -> Result<()
 }
 
 fn leaders_stay_without_a_controller(cluster: &mut Cluster) -> Result<(), Violation> {
+    let coordinator = ask(cluster, 0, "the coordinator is known", async |access| {
+        let topic = access.topic_named(InternalTopic::TRANSACTIONS).await;
+        topic.expect("the topic").partitions[0].leader_id.0 as usize - 1
+    })?;
     for voter in 0..3 {
         cluster.isolate(&[voter], Ways::Both);
     }
     steps::step(cluster, A_WHILE * 2)?;
     assert_eq!(named_leader(cluster, REPLICAS[0])?, Some(REPLICAS[0]));
+    assert_eq!(write(cluster, 1)?, Some((ErrorCode::NotLeaderOrFollower, -1)));
+    assert_eq!(write(cluster, 0)?, Some((ErrorCode::None, -1)));
+    assert_eq!(
+        write(cluster, -1)?,
+        Some((ErrorCode::None, 1)),
+        "only the record of acks=0 is before it"
+    );
+    let code = ask(cluster, 0, "the coordinator answers", async move |access| {
+        let request = InitProducerIdRequest::default()
+            .with_transactional_id(Some(TransactionalId("another".into())))
+            .with_transaction_timeout_ms(60_000);
+        let answer = access.ask(coordinator, &request).await;
+        answer.map(|answer| ErrorCode::from_code(answer.error_code)).ok()
+    })?;
+    assert_eq!(code, Some(ErrorCode::NotCoordinator), "it waits for no follower");
     steps::check_writes(cluster)
 }
 
@@ -128,6 +154,22 @@ fn a_stale_follower_sends_its_consumers_back(cluster: &mut Cluster) -> Result<()
             .partition(cluster.brokers[leader].host, cluster.brokers[follower].host);
     }
     Ok(())
+}
+
+/// Sends one record to the first replica. Returns the error and the offset, or `None` if the broker closes the connection.
+fn write(cluster: &mut Cluster, acks: i16) -> Result<Option<(ErrorCode, i64)>, Violation> {
+    let broker = REPLICAS[0];
+    ask(cluster, broker, "a record is sent", async move |access| {
+        let leaders = access.leaders(&Leaders::default()).await.expect("metadata");
+        let client = access.client(broker).await.expect("a connection");
+        let sent = client.send_produce(leaders.produce(0, acks, 1)).await;
+        let Some(pending) = sent.expect("a connection") else {
+            return access.leaders(&leaders).await.map(|_| (ErrorCode::None, -1));
+        };
+        let answer = pending.answer().await.ok()?;
+        let partition = &answer.responses[0].partition_responses[0];
+        Some((ErrorCode::from_code(partition.error_code), partition.base_offset))
+    })
 }
 
 fn named_leader(cluster: &mut Cluster, broker: usize) -> Result<Option<usize>, Violation> {

@@ -10,9 +10,9 @@ use engine::log::Appended;
 use engine::planted::{self, Bug};
 use net::connection::ConnectionId;
 use node::RegistryHandle;
-use node::cluster::follower_contacts::SessionLapse;
 use shard::Shard;
 use shard::coordinators::confirmation::{self, Claim};
+use shard::partition::admission::{check_replicas, is_cut_off};
 use shard::partition::{Origin, Partition, ProduceError};
 use types::{Offset, TopicIdPartition};
 
@@ -66,12 +66,16 @@ pub fn append_now(shard: &Shard, partition: Rc<Partition>, work: Work) -> Result
     store(shard, partition, work, None)
 }
 
+/// Rejects the records for every cause that [`Pending::acknowledged`] would find and that exists already. Otherwise each retry of the
+/// producer would be stored. No wait may lie between this check and the append.
 #[inline]
 fn check(shard: &Shard, partition: &Partition, work: &Work) -> Result<(), ProduceError> {
-    if work.acks == ACKS_ALL {
-        partition
-            .check_in_sync()
-            .map_err(ProduceError::NotEnoughReplicas)?;
+    match work.acks {
+        ACKS_ALL => check_replicas(shard, partition)?,
+        _ if shard.node.session.is_live(reactor::now()) => {}
+        // The producer never retries, so a rejection loses its records. That only pays if it then finds another leader.
+        ACKS_NONE if !is_cut_off(shard, partition) => {}
+        _ => return Err(ProduceError::Deposed),
     }
     if shard.node.log_dirs.get(partition.dir()).is_full() {
         return Err(ProduceError::NoRoom);
@@ -92,8 +96,7 @@ fn store(
     let appended = partition
         .append_validated(work.records, validated, Origin::Client)
         .inspect_err(|_| shard.disk_failed(&partition))?;
-    // Without a session, the producer gets an error, and nothing is lost if the records are truncated.
-    if work.acks != ACKS_ALL && shard.node.session.is_live(reactor::now()) {
+    if work.acks != ACKS_ALL {
         partition.note_leader_acks(appended.commit_offset());
     }
     Ok(Pending {
@@ -119,15 +122,22 @@ async fn append_after_waits(
         }
         Some(_) | None => None,
     };
-    let _turn = match transactional_producer(records)? {
+    let producer = transactional_producer(records)?;
+    let _turn = match &producer {
         None => None,
         Some(producer) => {
             let claim = work.claim.as_ref().ok_or(ProduceError::NoTransactionalId)?;
             partition.check_writable(records)?;
-            let confirmed = confirmation::confirm(shard, &partition, claim, &producer).await;
+            let confirmed = confirmation::confirm(shard, &partition, claim, producer).await;
             confirmed.map_err(ProduceError::Transaction)?
         }
     };
+    if let Err(error) = check(shard, &partition, &work) {
+        if let Some(producer) = &producer {
+            partition.note_rejected(producer); // its next batch waits behind this one, and must not overtake the retry
+        }
+        return Err(error);
+    }
     store(shard, partition.clone(), work, validated.as_ref())
 }
 
@@ -161,10 +171,8 @@ impl Pending {
                 partition
                     .check_in_sync()
                     .map_err(ProduceError::NotEnoughReplicasAfterAppend)?;
-            } else if shard.node.session.is_live(now) {
-                partition.note_leader_acks(end); // the session may have begun again since the append
-            } else {
-                // Checked after the disk write: another leader may have been elected while this process was
+            } else if !shard.node.session.is_live(now) {
+                // Checked again after the disk write: another leader may have been elected while this process was
                 // suspended.
                 return Err(ProduceError::Deposed);
             }
@@ -223,12 +231,7 @@ async fn replicate(
         if timeout.is_zero() {
             return Err(ProduceError::TimedOut);
         }
-        if let Some(lapse) = SessionLapse::of(&shard.node)
-            && let Some(found) = shard
-                .image()
-                .partition(partition.id.topic_id, partition.id.partition)
-            && lapse.cuts_off(found)
-        {
+        if is_cut_off(shard, partition) {
             return Err(ProduceError::Deposed);
         }
     }

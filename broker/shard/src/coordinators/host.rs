@@ -9,7 +9,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::{HashMap, VecDeque};
 use std::future::Future;
 use std::pin::pin;
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,6 +29,7 @@ use types::{ErrorCode, LeaderEpoch, Offset, PartitionId, ProducerEpoch, Producer
 
 use super::commit_deadlines::CommitDeadlines;
 use super::hosts::Hosted;
+use crate::partition::admission::check_replicas;
 use crate::partition::{Marker, Origin, Partition, ProduceError, Unacknowledged};
 use crate::shard::Shard;
 
@@ -39,6 +40,8 @@ const NO_SEQUENCE: Sequence = Sequence(-1);
 pub struct Host<C: Coordinator> {
     coordinator: RefCell<C>,
     clock: Clock,
+    /// Weak, because the shard owns its hosts.
+    shard: Weak<Shard>,
     partition: Rc<Partition>,
     waiting: RefCell<HashMap<Token, oneshot::Sender<C::Response>>>,
     next_token: Cell<u64>,
@@ -66,10 +69,12 @@ enum Uncommitted {
 }
 
 impl<C: Hosted> Host<C> {
-    pub(super) fn new(partition: Rc<Partition>, coordinator: C, deadlines: CommitDeadlines) -> Rc<Host<C>> {
+    pub(super) fn new(shard: &Rc<Shard>, partition: Rc<Partition>) -> Rc<Host<C>> {
+        let deadlines = CommitDeadlines::new(shard.node.config.offsets.commit_timeout_ms);
         Rc::new(Host {
-            coordinator: RefCell::new(coordinator),
+            coordinator: RefCell::new(C::new(shard)),
             clock: partition.log.config().clock.clone(),
+            shard: Rc::downgrade(shard),
             partition,
             waiting: RefCell::default(),
             next_token: Cell::new(0),
@@ -283,11 +288,8 @@ impl<C: Hosted> Host<C> {
         for record in records {
             batch.append(at, Some(&record.key), record.value.as_deref());
         }
-        // Reject now, like an append with acks=all: with too few in-sync replicas, the records would never be
-        // committed.
-        self.partition
-            .check_in_sync()
-            .map_err(ProduceError::NotEnoughReplicas)?;
+        let shard = self.shard.upgrade().ok_or(ProduceError::Deposed)?;
+        check_replicas(&shard, &self.partition)?;
         let appended = self.partition.append(batch.build()?, Origin::Coordinator)?;
         Ok(appended.commit_offset())
     }

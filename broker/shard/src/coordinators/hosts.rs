@@ -12,7 +12,6 @@ use metadata::image::{ClusterImage, Delta};
 use reactor::Instant;
 use types::{ErrorCode, PartitionId, TopicIdPartition};
 
-use super::commit_deadlines::CommitDeadlines;
 use super::host::Host;
 use super::{Coordinators, load};
 use crate::partition::{Marker, Partition};
@@ -105,8 +104,7 @@ impl<C: Hosted> Hosts<C> {
         if failed_at.is_some_and(|failed_at| reactor::now() < failed_at + RELOAD_PAUSE) {
             return Err(ErrorCode::CoordinatorNotAvailable);
         }
-        let deadlines = CommitDeadlines::new(shard.node.config.offsets.commit_timeout_ms);
-        let host = Host::new(partition.clone(), C::new(shard), deadlines);
+        let host = Host::new(shard, partition.clone());
         self.by_partition.borrow_mut().insert(partition_id, host.clone());
         // In a task of its own: the request that began the load may be dropped, but others wait for it, too.
         let (ended, has_ended) = reactor::oneshot();

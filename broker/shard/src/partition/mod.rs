@@ -1,7 +1,8 @@
 //! A partition of which this broker has a replica: its log, its role, and the requests that wait for it.
-//! Independent of shards.
+//! Only [`admission`] depends on the shard.
 
 mod acknowledgements;
+pub mod admission;
 mod append;
 pub mod batch_rules;
 mod committed;
