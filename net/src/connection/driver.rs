@@ -79,6 +79,8 @@ pub(super) struct Connection<S: Service> {
     is_parked: Cell<bool>,
     /// A handler has its first poll, inside [`Connection::pump`].
     is_starting: Cell<bool>,
+    /// The task that waits for the end of the throttle. It ends with the connection, because a delay can last for days.
+    unmuting: Cell<Option<Task<()>>>,
     peer: RefCell<Peer>,
     /// The next send, for the sending task.
     outgoing: RefCell<Option<Vec<SendChunk>>>,
@@ -127,7 +129,7 @@ impl<S: Service> Drop for End<'_, S> {
             .unwrap_or(CloseReason::HandlerFailed);
         connection.transport.shutdown();
         connection.abandon_waiting();
-        for helper in &self.helpers {
+        for helper in self.helpers.iter().chain(&connection.unmuting.take()) {
             helper.abort();
         }
         connection.release_memory();
@@ -161,6 +163,7 @@ impl<S: Service> Connection<S> {
             admitted: Cell::new(now()),
             is_parked: Cell::new(false),
             is_starting: Cell::new(false),
+            unmuting: Cell::new(None),
             peer: RefCell::new(Peer::new(limits, S::conduct, now())),
             outgoing: RefCell::new(None),
             send_wanted: Notify::new(),
@@ -520,6 +523,9 @@ impl<S: Service> Connection<S> {
         let was_starting = self.is_starting.replace(true);
         let task = reactor::spawn_now(answering);
         self.is_starting.set(was_starting);
+        if self.context.throttle.has_news() {
+            self.obey_throttle();
+        }
         if let (Some(task), Some(memory)) = (task, parked) {
             let waiting = Waiting {
                 number,
@@ -528,6 +534,22 @@ impl<S: Service> Connection<S> {
             };
             self.waiting.borrow_mut().push(waiting);
         }
+    }
+
+    /// Mutes the connection until its throttle has ended.
+    #[cold]
+    fn obey_throttle(self: &Rc<Self>) {
+        if !self.context.throttle.take_news(now()) || !self.peer.borrow_mut().handle_muted() {
+            return;
+        }
+        let connection = self.clone();
+        // boxed: its type would contain itself
+        let unmute: Pin<Box<dyn Future<Output = ()>>> = Box::pin(async move {
+            connection.context.throttle.ended().await;
+            connection.peer.borrow_mut().handle_unmuted(now());
+            connection.pump();
+        });
+        self.unmuting.set(Some(reactor::spawn(unmute)));
     }
 
     fn abandon_waiting(&self) {
@@ -598,10 +620,8 @@ impl<S: Service> Answer<S> {
         let (number, now) = (self.number, now());
         drop(self);
         connection.peer.borrow_mut().handle_answer(now, number, reply);
-        if let Some(delay) = connection.context.throttle.take() {
-            let until = now + delay;
-            connection.peer.borrow_mut().handle_throttled(until);
-            reactor::spawn(go_on_at(until, Rc::downgrade(&connection))).detach();
+        if connection.context.throttle.has_news() {
+            connection.obey_throttle();
         }
         // In the first poll, the pump that has started this handler goes on. A second one would nest for each request.
         if !connection.is_starting.get() {
@@ -611,15 +631,6 @@ impl<S: Service> Answer<S> {
                 .retain(|waiting| waiting.number != number);
             connection.pump_at(now);
         }
-    }
-}
-
-/// Unmutes a throttled connection.
-async fn go_on_at<S: Service>(until: Instant, connection: Weak<Connection<S>>) {
-    reactor::sleep_until(until).await;
-    if let Some(connection) = connection.upgrade() {
-        connection.peer.borrow_mut().handle_deadline(now());
-        connection.pump();
     }
 }
 

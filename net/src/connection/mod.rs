@@ -19,6 +19,7 @@ mod relief;
 mod request;
 mod request_memory;
 mod set;
+mod throttle;
 #[cfg(test)]
 mod transcript;
 mod work_memory;
@@ -29,6 +30,7 @@ pub use counters::ConnectionCounters;
 pub use driver::Service;
 pub use limits::Limits;
 pub use peer::{Action, Frame, Peer, Reading, RequestNumber};
-pub use request::{ConnectionContext, ConnectionId, Reply, Request, Throttle};
+pub use request::{ConnectionContext, ConnectionId, Reply, Request};
 pub use set::{Connections, Drained};
+pub use throttle::Throttle;
 pub use work_memory::{Account, Charge, Idle, UNCOUNTED_IDLE_BYTES_MAX};

@@ -121,8 +121,8 @@ pub struct Peer {
     /// Bytes of requests that were dropped before they began, since the last [`Peer::take_freed_bytes`].
     freed_bytes: usize,
     last_progress: Instant,
-    /// No receive and no request begins before this time.
-    muted_until: Option<Instant>,
+    /// No receive and no request begins.
+    is_muted: bool,
 }
 
 impl Peer {
@@ -147,16 +147,21 @@ impl Peer {
             lacks_room: None,
             freed_bytes: 0,
             last_progress: now,
-            muted_until: None,
+            is_muted: false,
         }
     }
 
-    /// The client has used up a quota. Its answers leave, and its next request waits.
-    pub fn handle_throttled(&mut self, until: Instant) {
+    /// A quota holds the client back. Its answers leave, and its next request waits for [`Peer::handle_unmuted`]. Returns whether this
+    /// call has muted the connection.
+    pub fn handle_muted(&mut self) -> bool {
         // While the broker stops, the requests that were read are answered without a delay.
-        if self.phase == Phase::Open {
-            self.muted_until = self.muted_until.max(Some(until));
-        }
+        self.phase == Phase::Open && !std::mem::replace(&mut self.is_muted, true)
+    }
+
+    /// The time for which the connection was muted does not count as idle.
+    pub fn handle_unmuted(&mut self, now: Instant) {
+        self.is_muted = false;
+        self.last_progress = now;
     }
 
     /// The shard's memory allows these requests to begin.
@@ -180,7 +185,7 @@ impl Peer {
         match self.phase {
             Phase::Draining(_) | Phase::Closed => Reading::Ended,
             Phase::Open if self.ended => Reading::Ended,
-            Phase::Open if self.is_full() || self.muted_until.is_some() => Reading::Paused,
+            Phase::Open if self.is_full() || self.is_muted => Reading::Paused,
             Phase::Open => match missing_bytes(&self.buffer, self.limits.request_bytes_max) {
                 Ok(Some(missing)) if missing > 0 => Reading::Exactly(missing),
                 _ if self.long_expected_for > 0 && self.buffer.is_empty() => Reading::Length,
@@ -255,7 +260,7 @@ impl Peer {
 
     /// The broker stops. The connection answers the requests that it has read, then closes.
     pub fn handle_shutdown(&mut self) {
-        self.muted_until = None;
+        self.is_muted = false;
         self.drain(CloseReason::Shutdown);
     }
 
@@ -358,9 +363,7 @@ impl Peer {
     /// Closes the connection if it is idle: it has made no progress for too long, and no handler runs. Bytes that do
     /// not complete a request are no progress, or a client could hold memory for ever by sending slowly.
     pub fn handle_deadline(&mut self, now: Instant) {
-        let was_muted = self.muted_until.is_some();
-        self.muted_until = self.muted_until.filter(|until| *until > now);
-        if self.running_pipelined + self.running_alone > 0 || was_muted {
+        if self.running_pipelined + self.running_alone > 0 || self.is_muted {
             self.last_progress = now;
         } else if self.next_deadline().is_some_and(|deadline| deadline <= now) {
             self.handle_failure(CloseReason::Idle);
@@ -448,7 +451,7 @@ impl Peer {
     }
 
     fn poll_start(&mut self, now: Instant) -> Option<Action> {
-        let is_held = self.muted_until.is_some() || self.unsent_bytes >= self.limits.unsent_bytes_max;
+        let is_held = self.is_muted || self.unsent_bytes >= self.limits.unsent_bytes_max;
         if self.phase == Phase::Closed || is_held {
             return None;
         }

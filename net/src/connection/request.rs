@@ -7,14 +7,13 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::protocol::StrBytes;
 use reactor::{Instant, SendChunk};
 use types::Principal;
 
-use super::{Account, CloseReason};
+use super::{Account, CloseReason, Throttle};
 use crate::actor::Actor;
 use crate::header::RequestHeader;
 use crate::member_proof::ProofServer;
@@ -156,70 +155,5 @@ impl ConnectionContext {
         self.memory.limit_as_client();
         // The console has limits of its own. Its users must not use up the connections that its broker needs to replicate.
         self.slot.take();
-    }
-}
-
-/// Delays a client that has used up a quota (KIP-219). The answer leaves at once, and the next request waits.
-#[derive(Debug, Default)]
-pub struct Throttle {
-    delay: Cell<Duration>,
-    /// The latest end of any delay so far.
-    until: Cell<Instant>,
-}
-
-impl Throttle {
-    /// No request begins for this time after the next answer. The longest of several delays counts.
-    ///
-    /// Returns the time that the delay adds to the connection's wait. The delays of pipelined requests overlap.
-    pub fn delay(&self, now: Instant, delay: Duration) -> Duration {
-        self.delay.set(self.delay.get().max(delay));
-        let earlier_end = self.until.get().max(now);
-        self.until.set(earlier_end.max(now + delay));
-        self.until.get().saturating_since(earlier_end)
-    }
-
-    /// When the quotas let a request begin that was read at `received`. Ask at its beginning, before it causes a delay of its own. The
-    /// clock is read only after a delay.
-    #[inline]
-    pub fn release_time(&self, received: Instant, now: impl FnOnce() -> Instant) -> Instant {
-        match self.until.get() {
-            until if until <= received => received,
-            until => until.min(now()),
-        }
-    }
-
-    pub(super) fn take(&self) -> Option<Duration> {
-        Some(self.delay.take()).filter(|delay| !delay.is_zero())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn at(second: u64) -> Instant {
-        Instant::default() + Duration::from_secs(second)
-    }
-
-    /// Breaks in production: the metrics show minutes of throttling after a few seconds.
-    #[test]
-    fn overlapping_delays_of_a_throttle_count_once() {
-        let throttle = Throttle::default();
-        let added = [(100, 5), (100, 7), (101, 2), (104, 6), (120, 1)]
-            .map(|(second, delay)| throttle.delay(at(second), Duration::from_secs(delay)).as_secs());
-        assert_eq!(added, [5, 2, 0, 3, 1]);
-    }
-
-    /// Breaks in production: one client above its quota raises the alert for a slow broker.
-    #[test]
-    fn the_latency_of_a_request_begins_after_the_throttle() {
-        let throttle = Throttle::default();
-        let release = |received, now| throttle.release_time(at(received), || at(now));
-        assert_eq!(release(99, 100), at(99));
-        throttle.delay(at(100), Duration::from_secs(5));
-        assert_eq!(release(99, 107), at(105));
-        assert_eq!(release(106, 107), at(106));
-        // A pipelined request can begin before the answer that starts the wait.
-        assert_eq!(release(99, 101), at(101));
     }
 }

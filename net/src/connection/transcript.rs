@@ -21,7 +21,7 @@ fn conduct(api_key: i16) -> Conduct {
 }
 
 /// Plays a script against a peer. A step is `< what`, in the past tense of the sender: `frame KEY`, `bytes HEX`,
-/// `answer N LENGTH|none|close`, `sent`, `end`, `shutdown`, `throttle SECONDS`, `wait SECONDS`, `cut` (half a frame).
+/// `answer N LENGTH|none|close`, `sent`, `end`, `shutdown`, `mute`, `unmute`, `wait SECONDS`, `cut` (half a frame).
 fn play(limits: Limits, script: &str) -> String {
     let mut now = reactor::now();
     let mut peer = Peer::new(limits, conduct, now);
@@ -50,9 +50,8 @@ fn play(limits: Limits, script: &str) -> String {
                 peer.handle_end(now, buffer);
             }
             ["shutdown"] => peer.handle_shutdown(),
-            ["throttle", seconds] => {
-                peer.handle_throttled(now + Duration::from_secs(seconds.parse().unwrap()));
-            }
+            ["mute"] => _ = peer.handle_muted(),
+            ["unmute"] => peer.handle_unmuted(now),
             ["wait", seconds] => {
                 now += Duration::from_secs(seconds.parse().unwrap());
                 peer.handle_deadline(now);
@@ -238,37 +237,37 @@ fn unread_answers_stop_the_reading_and_the_starting() {
 fn a_throttled_client_is_answered_and_its_next_request_waits() {
     // Without the pause a client could send on and only read that it should not (KIP-219).
     assert_played(
-        "frame 0\n frame 3\n answer 0 1\n throttle 2\n sent\n wait 1\n wait 1\n answer 1 2\n sent",
+        "frame 0\n frame 3\n answer 0 1\n mute\n sent\n wait 1\n unmute\n answer 1 2\n sent",
         "< frame 0
          > start 0 (API 0)
          < frame 3
          < answer 0 1
          > send 1x0
          > start 1 (API 3)
-         < throttle 2
+         < mute
          > (reads nothing)
          < sent
          > (reads nothing)
          < wait 1
          > (reads nothing)
-         < wait 1
+         < unmute
          < answer 1 2
          > send 2x1
          < sent",
     );
     assert_played(
-        "frame 3\n frame 3\n throttle 2\n answer 0 1\n wait 1\n wait 1",
+        "frame 3\n frame 3\n mute\n answer 0 1\n wait 1\n unmute",
         "< frame 3
          > start 0 (API 3)
          < frame 3
-         < throttle 2
+         < mute
          > (reads nothing)
          < answer 0 1
          > send 1x0
          > (reads nothing)
          < wait 1
          > (reads nothing)
-         < wait 1
+         < unmute
          > start 1 (API 3)",
     );
 }
@@ -444,7 +443,7 @@ fn shutdown_answers_what_was_read() {
     );
     // A quota that the last answers exceed does not delay the stop.
     assert_played(
-        "frame 0\n frame 3\n shutdown\n answer 0 1\n throttle 9\n sent\n answer 1 2\n sent",
+        "frame 0\n frame 3\n shutdown\n answer 0 1\n mute\n sent\n answer 1 2\n sent",
         "< frame 0
          > start 0 (API 0)
          < frame 3
@@ -452,7 +451,7 @@ fn shutdown_answers_what_was_read() {
          < answer 0 1
          > send 1x0
          > start 1 (API 3)
-         < throttle 9
+         < mute
          < sent
          < answer 1 2
          > send 2x1

@@ -4,6 +4,7 @@ import json
 import re
 import select
 import socket
+from contextlib import ExitStack
 
 import wire
 from broker import RINGLOG, java
@@ -25,6 +26,38 @@ def is_open(connection):
         return bool(connection.recv(4))
     except ConnectionError:
         return False
+
+
+def store_pipelined(broker, client_id, acks, connection_count):
+    """Each connection sends 60 records at once, to the topic with the client's name. Returns how many the broker has admitted."""
+    body = wire.produce_body(client_id, 0, wire.batch([wire.record(b"x")]), acks)
+    with ExitStack() as stack:
+        observer, *clients = [stack.enter_context(wire.Wire(broker.address)) for _ in range(1 + connection_count)]
+        before = observer.latest_offset(client_id, 0)[1]
+        for client in clients:
+            client.send(wire.request(wire.PRODUCE, 7, 1, body, client_id) * 60)
+        wait_until(lambda: observer.latest_offset(client_id, 0)[1] >= before + connection_count, "the first records")
+        return observer.produce(client_id, 0, wire.batch([wire.record(b"x")]))[1] - before
+
+
+def check_pipelining(t, broker, quota):
+    with wire.Wire(broker.address) as admin:
+        for client_id, limit in [("bytes", "producer_byte_rate=100"), ("work", "request_percentage=0.000001")]:
+            quota("set", "--client-id", client_id, limit)
+            assert admin.create_topic(client_id) == 0
+            wait_until(lambda topic=client_id: admin.latest_offset(topic, 0)[0] == 0, "the topic's leader")
+
+    for acks in (0, 1):
+        with t.case(f"pipelined requests of acks={acks} wait for producer_byte_rate, also on another core"):
+            with wire.Wire(broker.address) as first:
+                first.send(wire.request(wire.PRODUCE, 7, 1, wire.produce_body("bytes", 0, wire.batch([wire.record(bytes(100_000))])), "bytes"))
+                first.answer()
+            stored = store_pipelined(broker, "bytes", acks, 4)
+            assert stored == 4, f"{stored} records of 4 connections"
+
+    with t.case("pipelined requests wait for request_percentage"):
+        stored = store_pipelined(broker, "work", 1, 1)
+        assert stored < 60, "all records were admitted at once"
 
 
 def run(t):
@@ -66,6 +99,8 @@ def run(t):
 
     def quota(*arguments):
         return json.loads(command([RINGLOG, "quota", *arguments, "--json", "--bootstrap", broker.bootstrap])[1])
+
+    check_pipelining(t, broker, quota)
 
     with t.case("a throttled connection delays no other one"):
         quota("set", "--client-id", "wire", "producer_byte_rate=100")

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::log::Appended;
+use futures_util::future::join;
 use kafka_protocol::protocol::StrBytes;
 use metadata::client_quota::QuotaKey;
 use metadata::controller::InternalTopic;
@@ -169,11 +170,15 @@ async fn answer(shard: &Rc<Shard>, call: &mut Call) -> Outcome {
     let to = ReplyTo::of(call, request.acks);
     let (mut response, items) = resolve(shard, &call.context, &mut request);
     drop(request);
-    let results = scatter(shard, items, append).await?;
+    let results = match &quota {
+        None => scatter(shard, items, append).await?,
+        // The charge begins in the first poll, so it holds back the connection's next request.
+        Some(quota) => {
+            let charged = call.transferred(shard, quota, request_bytes);
+            Box::pin(join(charged, scatter(shard, items, append))).await.1?
+        }
+    };
     fill(shard, &to, &mut response, results);
-    if let Some(quota) = &quota {
-        Box::pin(call.transferred(shard, quota, request_bytes)).await;
-    }
     response.throttle_time_ms = call.context.throttle_time_ms();
     Ok(reply(shard, &to, &response))
 }

@@ -20,7 +20,7 @@ use uuid::Uuid;
 
 use super::Api;
 use crate::handling::{locate, share_acknowledgements, share_version};
-use crate::request::{Call, Outcome};
+use crate::request::{Call, Outcome, bytes_at_once};
 
 pub static API: Api = Api::new(78, "ShareFetch", (1, 2), |shard, call| {
     Box::pin(answer(shard, call))
@@ -56,6 +56,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let asked = share_acknowledgements::asked(&request.topics, request.is_renew_ack);
     let acknowledged = share_acknowledgements::apply(&shard, &call.context, &key, settings, asked).await?;
 
+    let quota = call.quota(&shard, QuotaKey::ConsumerByteRate);
     let mut reads: BTreeMap<(Uuid, i32), ShareRead> = BTreeMap::new();
     if request.share_session_epoch == CLOSES {
         let partitions = shard.share_sessions.borrow_mut().close(&key);
@@ -66,6 +67,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         let allowed = Allowance::now(&shard.node.memory, &call.context.connection.memory).bytes();
         let limit = shard.node.config.fetch.answer_max_bytes;
         let limit = limit.min(u32::try_from(allowed).unwrap_or(u32::MAX));
+        let limit = limit.min(quota.as_ref().map_or(u32::MAX, bytes_at_once));
         // Acknowledgements that failed are news for the client.
         let has_news = !reads.is_empty() || acknowledged.values().any(|code| !code.is_ok());
         let max_wait_ms = if has_news { 0 } else { request.max_wait_ms };
@@ -96,7 +98,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         let names = partitions.iter().map(|key| (key.topic_id, key.partition.0));
         reads.extend(names.zip(found));
     }
-    if let Some(quota) = call.quota(&shard, QuotaKey::ConsumerByteRate) {
+    if let Some(quota) = quota {
         // The records are locked for this member, so it gets them in any case.
         let chunks = reads.values().flat_map(|read| &read.records);
         let bytes = chunks.map(SendChunk::len).sum();

@@ -185,7 +185,7 @@ impl Dispatch {
         let released = request.connection.throttle.release_time(received, reactor::now);
         let answer = (api.handler)(shard.clone(), Call { request, context });
         let answer = match charged {
-            Some(charged) => Box::pin(charged.measure(answer)),
+            Some(charged) => Box::pin(charged.measure(api.conduct.order, answer)),
             None => answer,
         };
         Ok(Begun {

@@ -4,8 +4,10 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use metadata::client_quota::{QuotaKey, Rate, WINDOW};
+use futures_util::future::poll_immediate;
+use metadata::client_quota::{QuotaKey, WINDOW};
 use metadata::controller::{ApiError, Payer, Request, Response};
+use net::connection::{ConnectionContext, Order};
 use node::access::{RequestContext, WorkQuota};
 use node::quotas::Work;
 use node::quotas::delivery::{self, Delivery};
@@ -35,8 +37,9 @@ impl Call {
         HEADER_BYTES + self.request.header.client_id.len() + self.request.body.len()
     }
 
-    /// Counts bytes that the client has sent, or that it gets in any case.
+    /// Counts bytes that the client has sent, or that it gets in any case. The connection's next request waits for the result.
     pub async fn transferred(&self, shard: &Rc<Shard>, quota: &Quota, bytes: usize) {
+        let _hold = self.context.connection.throttle.hold();
         let used = shard.use_quota(quota, |used| used.record(reactor::now(), bytes as f64));
         let delay = used.await.delay(reactor::now(), quota.limit);
         throttle(shard, &self.context, quota, delay);
@@ -111,10 +114,13 @@ impl Call {
 /// Delays the client's next request, and counts the wait for the metrics.
 fn throttle(shard: &Shard, context: &RequestContext, quota: &Quota, delay: Duration) {
     if !delay.is_zero() {
-        let added_wait = context.throttle(delay);
-        let throttled = &shard.quotas.throttled;
-        throttled.add(reactor::now(), &quota.account, delay, added_wait);
+        count_delay(shard, quota, delay, context.throttle(delay));
     }
+}
+
+fn count_delay(shard: &Shard, quota: &Quota, delay: Duration, added_wait: Duration) {
+    let throttled = &shard.quotas.throttled;
+    throttled.add(reactor::now(), &quota.account, delay, added_wait);
 }
 
 /// The most bytes that a client may read at once: what its quota allows within a window.
@@ -136,6 +142,7 @@ fn quota_of(shard: &Shard, context: &RequestContext, client_id: &str, key: Quota
 /// Charges a client for the work of one request.
 pub struct ChargedWork {
     shard: Rc<Shard>,
+    connection: Rc<ConnectionContext>,
     quota: Quota,
     charged: Cell<Duration>,
 }
@@ -146,6 +153,7 @@ impl ChargedWork {
         let quota = quota_of(shard, context, client_id, QuotaKey::RequestPercentage)?;
         Some(Rc::new(ChargedWork {
             shard: shard.clone(),
+            connection: context.connection.clone(),
             quota,
             charged: Cell::default(),
         }))
@@ -153,20 +161,43 @@ impl ChargedWork {
 
     /// Measures the work of `handler`. Charges for the rest of it once the request is answered, unless nothing was
     /// charged before: then the request is exempt.
-    pub async fn measure<F: Future>(self: Rc<Self>, handler: F) -> F::Output {
+    ///
+    /// The connection's next request may begin before a pipelined request is answered. So its first poll is charged at once.
+    pub async fn measure<F: Future>(self: Rc<Self>, order: Order, handler: F) -> F::Output {
         let work = Work::default();
-        let output = work.clone().measure(self.shard.quotas.clone(), handler).await;
+        let mut measured = work.clone().measure(self.shard.quotas.clone(), handler);
+        let output = match poll_immediate(&mut measured).await {
+            Some(output) => output,
+            None => {
+                if order == Order::Pipelined {
+                    self.charge_admission(work.done());
+                }
+                measured.await
+            }
+        };
         if !self.charged.get().is_zero() {
             self.charge_up_to(work.done());
         }
         output
     }
 
-    fn charge_up_to(&self, work: Duration) -> Rate {
+    fn charge_admission(&self, work: Duration) {
+        let delay = self.charge_up_to(work);
+        if !delay.is_zero() {
+            let added_wait = self.connection.throttle.delay(reactor::now(), delay);
+            count_delay(&self.shard, &self.quota, delay, added_wait);
+        }
+    }
+
+    /// Returns how long the client must wait.
+    fn charge_up_to(&self, work: Duration) -> Duration {
         let new = work.saturating_sub(self.charged.replace(work));
         let percent_seconds = new.as_secs_f64() * 100.0;
-        self.shard
-            .use_quota_now(&self.quota, |used| used.record(reactor::now(), percent_seconds))
+        let now = reactor::now();
+        let used = self
+            .shard
+            .use_quota_now(&self.quota, |used| used.record(now, percent_seconds));
+        used.delay(now, self.quota.limit).min(WORK_DELAY_MAX)
     }
 }
 
@@ -175,8 +206,7 @@ impl WorkQuota for ChargedWork {
         let Some(work) = self.shard.quotas.working() else {
             return;
         };
-        let used = self.charge_up_to(work.so_far());
-        let delay = used.delay(reactor::now(), self.quota.limit).min(WORK_DELAY_MAX);
+        let delay = self.charge_up_to(work.so_far());
         throttle(&self.shard, context, &self.quota, delay);
     }
 }

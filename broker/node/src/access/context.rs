@@ -55,7 +55,7 @@ impl RequestContext {
         }
     }
 
-    /// Delays the client's next request on this connection. The response leaves at once, and reports the
+    /// Delays the client's next request on this connection, from now on. The response leaves at once, and reports the
     /// delay (KIP-219). Returns the time that this adds to the connection's wait.
     pub fn throttle(&self, delay: Duration) -> Duration {
         self.throttle_time.set(self.throttle_time.get().max(delay));

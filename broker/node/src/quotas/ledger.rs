@@ -31,7 +31,6 @@ struct Used {
     /// Usage by clients of this shard since its last report.
     unreported: Rate,
     reported_at: Instant,
-    is_reporting: bool,
 }
 
 impl Used {
@@ -59,7 +58,8 @@ impl Default for Ledger {
 
 impl Ledger {
     /// Counts what a client has used. Returns a report for the account's owner if it is due. The caller sends it,
-    /// and passes the answer to [`Ledger::learn`].
+    /// and passes the answer to [`Ledger::learn`]. A report is also due while another one is under way, so that its connection waits
+    /// for the sum as well.
     pub fn record(
         &mut self,
         now: Instant,
@@ -71,13 +71,12 @@ impl Ledger {
         change(&mut used.unreported);
         let is_due = now.saturating_since(used.reported_at) >= REPORT_EVERY
             || used.unreported.sum(now).abs() >= limit * REPORT_EVERY.as_secs_f64();
-        if used.is_reporting || !is_due {
+        if !is_due {
             return None;
         }
         let report = std::mem::take(&mut used.unreported);
         used.known.merge(&report);
         used.reported_at = now;
-        used.is_reporting = true;
         Some(report)
     }
 
@@ -92,7 +91,6 @@ impl Ledger {
     pub fn learn(&mut self, account: &Account, sum: Rate) {
         if let Some(used) = self.used.get_mut(account) {
             used.known = sum;
-            used.is_reporting = false;
         }
     }
 

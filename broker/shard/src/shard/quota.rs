@@ -28,7 +28,7 @@ impl Shard {
     /// Changes what the client has used, and returns the sum of all shards.
     pub async fn use_quota(self: &Rc<Shard>, quota: &Quota, change: impl FnOnce(&mut Rate)) -> Rate {
         if let Some(report) = self.count(quota, change) {
-            // A task of its own, because this one ends with its connection. Then the account would never be reported again.
+            // A task of its own, because this one ends with its connection. Then the report would be lost.
             let (shard, account) = (self.clone(), quota.account.clone());
             let exchange = reactor::spawn(async move { shard.exchange(&account, report).await });
             let _ended = exchange.outcome().await;
