@@ -1,6 +1,5 @@
 """A program written for a release works with this version, and this version opens the data directories of a release."""
 
-import shutil
 import sys
 from pathlib import Path
 
@@ -20,8 +19,6 @@ RELEASES = sorted(path for path in Path(__file__).resolve().parent.iterdir() if 
 # Releases that started with settings that are rejected now.
 TOLERANT_RELEASES = ["f5ad895", "9327fa14"]
 FORMERLY_IGNORED = {"principal.builder.class": "com.example.Names"}
-# A log directory in the data of a release links to its journal there.
-RELEASED_JOURNAL = Path("/tmp/ringlog-released-journal")
 REFUSAL = "principal.builder.class: not supported"
 
 
@@ -179,18 +176,14 @@ def standby(t, release, home):
 
 def moved(t, release, home):
     with t.case(f"{release.name}: a killed broker with a journal elsewhere, whose metadata has moved to a quorum, opens completely"):
-        next_store = f"quorum://1@127.0.0.1:{RELEASED_SOLE_VOTER}"
-        broker = t.broker({**data.SETTINGS, "ringlog.journal.dir": RELEASED_JOURNAL, "ringlog.store.next": next_store}, start=False)
+        # The log directory links to another path, as after a move of both disks to another machine.
+        journals, next_store = home / "moved/journal", f"quorum://1@127.0.0.1:{RELEASED_SOLE_VOTER}"
+        broker = t.broker({**data.SETTINGS, "ringlog.journal.dir": journals, "ringlog.store.next": next_store}, start=False)
         broker.data_dir = home / "moved/data"
-        shutil.rmtree(RELEASED_JOURNAL, ignore_errors=True)
-        shutil.move(home / "moved/journal", RELEASED_JOURNAL)
-        try:
-            broker.start()
-            found = data.found(broker)
-            assert found == data.expected(release, "moved"), found
-            assert broker.stop() == 0
-        finally:
-            shutil.rmtree(RELEASED_JOURNAL)
+        broker.start()
+        found = data.found(broker)
+        assert found == data.expected(release, "moved"), found
+        assert broker.stop() == 0 and not any(journals.iterdir())
 
 
 def quorum(t, release, home):

@@ -97,7 +97,7 @@ pub struct DataDirectory {
 
 /// Creates a directory and its missing parents, durably. Otherwise a loss of power could remove the directory with all
 /// acknowledged records in it.
-fn create_durably(path: &Path) -> Result<(), DirectoryError> {
+pub fn create_durably(path: &Path) -> Result<(), DirectoryError> {
     let missing = path.ancestors().take_while(|above| !disk::exists(above)).count();
     disk::create_dir_all(path).map_err(|error| io_error("create", path, error))?;
     // At least one parent is synced, even if the directory exists: an earlier start may have created it and crashed

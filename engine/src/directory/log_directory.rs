@@ -12,7 +12,9 @@ use types::{Offset, TopicIdPartition, TopicPartition};
 use super::data_directory::{DataDirectory, DirectoryError};
 use super::pending_replay::PendingReplay;
 use super::reserve::reserved_bytes;
-use crate::journal::{self, JOURNAL_DIR, JournalConfig, JournalError, Owner, Owners, Replayed, Ring};
+use crate::journal::{
+    self, JOURNAL_DIR, JournalConfig, JournalError, JournalPaths, Owner, Owners, Replayed, Ring,
+};
 use crate::log::OpenState;
 
 /// A log directory that this process has locked. All threads share it, and each shard opens its logs through a
@@ -27,6 +29,15 @@ pub struct LogDirectory {
     /// The recovery points of the logs that [`LogDirectory::open`] has replayed.
     replayed: HashMap<TopicPartition, Offset>,
     journal: Mutex<JournalSlot>,
+    journal_disk: Option<JournalDisk>,
+}
+
+/// The configured directory for journals on another disk. A replay looks there first.
+#[derive(Clone, Debug)]
+pub struct JournalDisk {
+    pub root: PathBuf,
+    /// It serves only the replay. The journal of this run is in the log directory.
+    pub is_read_only: bool,
 }
 
 enum JournalSlot {
@@ -40,7 +51,15 @@ enum JournalSlot {
 impl LogDirectory {
     /// Creates the directory if necessary, locks it, and replays its journal into the partitions that it has.
     pub fn open(path: &Path) -> Result<Arc<LogDirectory>, DirectoryError> {
-        let mut directory = LogDirectory::lock(path)?;
+        LogDirectory::open_with(path, None)
+    }
+
+    /// Like [`LogDirectory::open`], for a directory whose journal may be on another disk.
+    pub fn open_with(
+        path: &Path,
+        journal_disk: Option<JournalDisk>,
+    ) -> Result<Arc<LogDirectory>, DirectoryError> {
+        let mut directory = LogDirectory::lock(path)?.with_journal_disk(journal_disk);
         let found = {
             let files = directory.files();
             files.begin()?;
@@ -64,7 +83,24 @@ impl LogDirectory {
             replay: PendingReplay::new(),
             replayed: HashMap::new(),
             journal: Mutex::new(JournalSlot::Empty),
+            journal_disk: None,
         })
+    }
+
+    /// Call it before the replay.
+    pub fn with_journal_disk(self, journal_disk: Option<JournalDisk>) -> LogDirectory {
+        LogDirectory { journal_disk, ..self }
+    }
+
+    pub fn journal_paths(&self) -> JournalPaths<'_> {
+        JournalPaths {
+            log_dir: &self.path,
+            external_root: self.journal_disk.as_ref().map(|disk| disk.root.as_path()),
+        }
+    }
+
+    pub(super) fn has_read_only_journal_disk(&self) -> bool {
+        self.journal_disk.as_ref().is_some_and(|disk| disk.is_read_only)
     }
 
     pub fn path(&self) -> &Path {
@@ -92,7 +128,7 @@ impl LogDirectory {
     /// Copies the records that only the journal has into the segments. Call it before any log is opened. After
     /// [`JournalError::NoRoom`], the other logs may be opened, and [`LogDirectory::resume_replay`] continues.
     pub fn replay(&self, owners: impl Owners + Copy) -> Result<Replayed, JournalError> {
-        let replayed = journal::replay(&self.path, owners);
+        let replayed = journal::replay(self.journal_paths(), owners);
         if let Err(JournalError::NoRoom(part)) = &replayed {
             let with_owner = |key: &TopicIdPartition| Some((*key, owners.owner(*key)?));
             self.replay
@@ -123,7 +159,9 @@ impl LogDirectory {
         let journals = self.path.join(JOURNAL_DIR);
         let removed = match journal::has_records_aside(&self.path) {
             Ok(true) => return,
-            Ok(false) => journal::remove_external(&self.path)
+            Ok(false) => self
+                .journal_paths()
+                .unlink()
                 .map_err(JournalError::into_told_io)
                 .and_then(|()| disk::remove_dir_all(&journals)),
             Err(error) => Err(error),

@@ -29,9 +29,11 @@ mod shard_logs;
 mod stray;
 mod topic_ids;
 
-pub use data_directory::{DataDirectory, DirectoryError, PartitionCheckpoint, read_meta_properties};
+pub use data_directory::{
+    DataDirectory, DirectoryError, PartitionCheckpoint, create_durably, read_meta_properties,
+};
 pub use dir_name::{DirName, future_dir_name};
-pub use log_directory::LogDirectory;
+pub use log_directory::{JournalDisk, LogDirectory};
 pub use meta_properties::{MetaProperties, MetaPropertiesError};
 pub use mirror::Mirror;
 pub use offset_checkpoint::OffsetCheckpoint;

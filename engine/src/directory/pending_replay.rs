@@ -102,7 +102,7 @@ impl LogDirectory {
     pub fn resume_replay(&self) -> Result<Replayed, JournalError> {
         let pending = self.pending_replay();
         let _running = lock(&pending.running);
-        let replayed = resume(self.path(), Waiting(self));
+        let replayed = resume(self.journal_paths(), Waiting(self));
         if let Err(JournalError::NoRoom(part)) = &replayed {
             lock(&pending.waiting).retain(|key, _| part.waiting.contains(key));
         }

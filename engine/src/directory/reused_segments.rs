@@ -1,12 +1,12 @@
 //! The reused segments of logs that are not open. Kafka and earlier releases would take their old bytes for records.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use reactor::disk;
 
 use super::data_directory::{DataDirectory, DirectoryError, io_error};
-use crate::journal::{JOURNAL_DIR, Journaled};
+use crate::journal::{JOURNAL_DIR, JournalPaths, Journaled};
 use crate::log::OpenState;
 use crate::log::file_name::REUSED_SEGMENT;
 use crate::log::reuse::length;
@@ -21,15 +21,21 @@ impl DataDirectory {
     }
 
     /// Cuts all reused segments to their own bytes, as a start would. Nothing may write to the directory meanwhile.
-    pub fn end_reuse(&self) -> Result<(), DirectoryError> {
+    /// `external_root` is the configured directory for journals on another disk.
+    pub fn end_reuse(&self, external_root: Option<&Path>) -> Result<(), DirectoryError> {
         let partitions = self.reusing_partitions()?;
         if partitions.is_empty() {
             return Ok(());
         }
         // A log that could not be closed or opened still has its receipts there.
         let mut journaled = Journaled::default();
-        journaled
-            .add(self.path())
+        let paths = JournalPaths {
+            log_dir: self.path(),
+            external_root,
+        };
+        paths
+            .external_dir()
+            .and_then(|external_dir| journaled.add(self.path(), external_dir))
             .map_err(|error| io_error("read", &self.path().join(JOURNAL_DIR), error.into_told_io()))?;
         let ended = partitions.iter().map(|partition| {
             let topic_id = self.topic_id(partition)?;

@@ -45,7 +45,10 @@ pub enum OpenLogError {
 
 impl ShardLogs {
     /// `cache` keeps the shard's recent records for readers.
-    pub fn new(directory: Arc<LogDirectory>, config: JournalConfig, cache: RecordCache) -> ShardLogs {
+    pub fn new(directory: Arc<LogDirectory>, mut config: JournalConfig, cache: RecordCache) -> ShardLogs {
+        config
+            .external_dir
+            .take_if(|_| directory.has_read_only_journal_disk());
         ShardLogs {
             directory,
             config,

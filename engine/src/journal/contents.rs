@@ -7,10 +7,11 @@ use reactor::{File, OpenMode, disk};
 use uuid::Uuid;
 
 use super::error::JournalError;
-use super::external::LINK_DIR;
+use super::file_list::missing_files;
 use super::format::{
     BLOCK_BYTES, Entry, EntryKind, FormatError, FrameHeader, TRAILER_BYTES, entries, file_number,
 };
+use super::link::LINK_DIR;
 use super::scan::{FrameAt, FrameReader, ScanEnd, ScanError, next_frame_behind, read_frame};
 use crate::log::reuse::receipt::Receipt;
 use crate::planted::{self, Bug};
@@ -31,8 +32,8 @@ pub(super) struct Contents {
     resets: HashMap<TopicIdPartition, (u64, usize)>,
     /// The ids in the headers of the files.
     journal_ids: BTreeSet<Uuid>,
-    /// Files that are shorter than their headers say, and end within their frames.
-    shortened_count: u64,
+    /// Files that are missing, or are shorter than their headers say and end within their frames.
+    incomplete_count: u64,
 }
 
 pub(super) struct Source {
@@ -64,7 +65,10 @@ pub(super) struct Gaps {
 impl Contents {
     /// Scans the files in `dir`, and adds their receipts to `receipts`.
     pub(super) fn read(dir: &Path, receipts: &mut Receipts) -> Result<Contents, JournalError> {
-        let mut contents = Contents::default();
+        let mut contents = Contents {
+            incomplete_count: missing_files(dir)?.len() as u64,
+            ..Contents::default()
+        };
         for path in journal_files(dir)? {
             let failed = |operation| {
                 let path = path.clone();
@@ -130,7 +134,7 @@ impl Contents {
     pub(super) fn gaps(&self) -> Gaps {
         let mut gaps = Gaps {
             durable: self.durable_sequence(),
-            lost_count: self.shortened_count,
+            lost_count: self.incomplete_count,
             ..Gaps::default()
         };
         let mut sequences = self
@@ -195,7 +199,7 @@ impl Contents {
             let position = match reader.end() {
                 None | Some(ScanEnd::EndOfFile { .. }) => return Ok(()),
                 Some(ScanEnd::Cut { position, .. }) => {
-                    self.shortened_count += 1;
+                    self.incomplete_count += 1;
                     *position
                 }
                 Some(end) => end.position(),

@@ -13,6 +13,7 @@ use uuid::Uuid;
 
 use super::config::JournalConfig;
 use super::error::JournalError;
+use super::file_list;
 use super::format::{BLOCK_BYTES, FileHeader, FrameHeader, file_name, file_number};
 use super::ring_file::RingFile;
 use crate::planted::{self, Bug};
@@ -112,8 +113,13 @@ impl Files {
                 layout.make_first_file(next_number - 1)?
             }
         };
-        for level in dir.ancestors().take(3) {
+        // The parent of `external_dir` is not ours, and may be on a file system without fsync, as SquashFS.
+        let is_in_log_dir = dir.ends_with(ring_dir(Path::new("")));
+        for level in dir.ancestors().take(if is_in_log_dir { 3 } else { 2 }) {
             disk::sync_dir(level).map_err(|source| JournalError::io(level, "sync directory", source))?;
+        }
+        if !free.is_empty() {
+            file_list::write(dir, layout.journal_id);
         }
         Ok(Files {
             layout,
@@ -332,7 +338,7 @@ impl Layout {
         created.map_err(|source| JournalError::io(&path, "create journal file", source))
     }
 
-    /// Syncs the zeros of a new file, and then writes its header. Removes the file after an error. Blocking.
+    /// Syncs the zeros of a new file, writes its header, and lists it. Removes the file after an error. Blocking.
     pub(super) fn end_file(
         &self,
         number: u32,
@@ -341,7 +347,9 @@ impl Layout {
         let made = filled.and_then(|ring| {
             ring.file.sync_data_blocking()?;
             self.write_header(&ring.file, number, ring.bytes)?;
-            disk::sync_dir(&self.dir).map(|()| ring)
+            disk::sync_dir(&self.dir)?;
+            file_list::write(&self.dir, self.journal_id);
+            Ok(ring)
         });
         made.map_err(|source| {
             let path = self.dir.join(file_name(number));

@@ -8,7 +8,6 @@ use reactor::{File, disk};
 
 use super::contents::{self, Contents, Receipts};
 use super::error::JournalError;
-use super::external::external_dir;
 use super::files::JOURNAL_DIR;
 use super::format::{ENTRY_HEADER_BYTES, EntryKind, FRAME_HEADER_BYTES};
 use crate::batch::BatchHeader;
@@ -38,13 +37,14 @@ pub struct JournaledBatch {
 }
 
 impl Journaled {
-    /// Reads the journals of one more log directory, also the records that are set aside. Returns whether it has journals.
-    pub fn add(&mut self, log_dir: &Path) -> Result<bool, JournalError> {
+    /// Reads the journals of one more log directory, also the records that are set aside. `external_dir` has its journal on another
+    /// disk. Returns whether it has journals.
+    pub fn add(&mut self, log_dir: &Path, external_dir: Option<PathBuf>) -> Result<bool, JournalError> {
         let root = log_dir.join(JOURNAL_DIR);
         if !disk::exists(&root) {
             return Ok(false);
         }
-        for dir in contents::list(&root)?.into_iter().chain(external_dir(log_dir)?) {
+        for dir in contents::list(&root)?.into_iter().chain(external_dir) {
             let contents = Contents::read(&dir, &mut self.receipts)?;
             let first_file = self.files.len();
             let files = contents.sources.iter();

@@ -5,7 +5,8 @@
 //! whose segment cannot be written. [`replay()`] is the start after a crash. [`format`](mod@format) shows the layout of the
 //! files, and [`scan`] finds the frames of a file.
 //!
-//! `erase` overwrites frames whose records were deleted. `external` keeps the files on a disk of their own.
+//! `erase` overwrites frames whose records were deleted. `external` keeps the files on a disk of their own. `link` finds them there after a
+//! crash, `origin` says who may delete them, and `orphan` erases those that no log directory uses.
 //!
 //! ```text
 //! append -> group (memory) -> frame (O_DIRECT, RWF_DSYNC) -> durable: commit resolves
@@ -23,6 +24,7 @@ mod durable_ends;
 mod erase;
 mod error;
 mod external;
+mod file_list;
 mod files;
 pub mod format;
 mod frames;
@@ -30,8 +32,11 @@ mod group;
 mod growth;
 mod handle;
 mod journaled;
+mod link;
 mod member;
 mod moved;
+mod origin;
+mod orphan;
 mod owner;
 mod replay;
 mod ring;
@@ -46,11 +51,12 @@ pub use aside::has_any as has_records_aside;
 pub use config::JournalConfig;
 pub use error::JournalError;
 pub(crate) use error::JournalFault;
-pub(crate) use external::remove as remove_external;
-pub use external::{external_dir, linked_from};
+pub use file_list::missing_files;
 pub use files::{FILE_EXTENSION, JOURNAL_DIR, remove_surplus, ring_dir};
 pub use handle::{Journal, JournalMetrics};
 pub use journaled::{Journaled, JournaledBatch};
+pub use link::{JournalPaths, linked_from};
+pub use orphan::Orphan;
 pub use owner::{Owner, Owners};
 pub use replay::{Loss, Replayed, replay, resume};
 pub use ring::Ring;

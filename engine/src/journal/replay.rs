@@ -9,6 +9,7 @@
 //! | the log ends before records that a truncation was removing | nothing | they were removed on purpose |
 //! | missing frame that may have been in flight | replay what fits | neither it nor a later one was acknowledged |
 //! | missing frame that was durable | replay what fits, report | the segments may have the lost records |
+//! | missing file, see `file_list` | replay what fits, report | the segments may have the lost records |
 //! | frame below the newest `replay_from` | skip | its entries were synced in segments before that |
 //! | reset of a partition | skip its entries in earlier frames | the log was truncated later, the rest was synced |
 //! | receipts of a partition | keep the bytes of its reused segment that match them | the disk had them before an acknowledgement |
@@ -20,7 +21,7 @@
 //! | older blocks, zeros, frames of another journal | end of the file | sequences and journal ids never repeat |
 //! | damaged file header, and a frame behind it | refuse to start, name the file | the frame's journal is unknown |
 //! | newer format version | refuse to start | |
-//! | link to a journal on another disk | see `external` | |
+//! | link to a journal on another disk | see `link` | |
 //!
 //! A frame is acknowledged only when all frames before it are durable. Its trailer says which ones were when it was written.
 //! `durable_ends` has the proofs that the records of a partition were durable.
@@ -38,9 +39,10 @@ use super::aside::{self, AsideWriter};
 use super::contents::{Contents, Receipts, journal_files, list};
 use super::durable_ends::DurableEnds;
 use super::error::JournalError;
-use super::external::{self, Found};
+use super::file_list;
 use super::files::{self, JOURNAL_DIR};
 use super::format::Entry;
+use super::link::JournalPaths;
 use super::moved;
 use super::owner::Owners;
 use super::target::Target;
@@ -100,7 +102,8 @@ pub(super) enum Destination {
 
 /// Replays all journals of a log directory, however many the last run had, and invalidates them. Blocking. Call it
 /// under the directory's lock, before any log of the directory is opened.
-pub fn replay(log_dir: &Path, owners: impl Owners) -> Result<Replayed, JournalError> {
+pub fn replay<'p>(paths: impl Into<JournalPaths<'p>>, owners: impl Owners) -> Result<Replayed, JournalError> {
+    let paths @ JournalPaths { log_dir, .. } = paths.into();
     let root = log_dir.join(JOURNAL_DIR);
     if !disk::exists(&root) {
         return Ok(Replayed::default());
@@ -109,7 +112,7 @@ pub fn replay(log_dir: &Path, owners: impl Owners) -> Result<Replayed, JournalEr
     let (put_aside, mut journals): (Vec<_>, Vec<_>) = dirs.partition(|dir| aside::key_of(dir).is_some());
     let is_moved = |dir: &&PathBuf| aside::key_of(dir).is_some_and(|key| owners.moved_to(key).is_some());
     journals.splice(..0, put_aside.iter().filter(is_moved).cloned());
-    let replayed = replay_and_retire(log_dir, journals, &owners)?;
+    let replayed = replay_and_retire(paths, journals, &owners)?;
     for dir in put_aside {
         if !is_wanted(log_dir, &dir, &owners)? {
             aside::forget(&dir)?;
@@ -123,28 +126,25 @@ pub fn replay(log_dir: &Path, owners: impl Owners) -> Result<Replayed, JournalEr
 ///
 /// Until this succeeds, the directory gets no journal, and the waiting logs stay closed. Its other logs may be used, but
 /// not truncated: a start after a crash would replay the truncated records behind newer ones.
-pub fn resume(log_dir: &Path, owners: impl Owners) -> Result<Replayed, JournalError> {
-    let mut journals = list(&log_dir.join(JOURNAL_DIR))?;
+pub fn resume<'p>(paths: impl Into<JournalPaths<'p>>, owners: impl Owners) -> Result<Replayed, JournalError> {
+    let paths = paths.into();
+    let mut journals = list(&paths.log_dir.join(JOURNAL_DIR))?;
     journals.retain(|dir| aside::key_of(dir).is_none());
-    replay_and_retire(log_dir, journals, &owners)
+    replay_and_retire(paths, journals, &owners)
 }
 
 fn replay_and_retire(
-    log_dir: &Path,
+    paths: JournalPaths<'_>,
     mut journals: Vec<PathBuf>,
     owners: &impl Owners,
 ) -> Result<Replayed, JournalError> {
-    let found = external::find(log_dir)?;
-    let external = match &found {
-        Found::At(dir) => Some((dir, external::lock_dir(dir)?)),
-        Found::Unused | Found::Lost => None,
-    };
-    journals.extend(external.as_ref().map(|(dir, _)| dir.to_path_buf()));
+    let (log_dir, (external, external_lock)) = (paths.log_dir, paths.open()?);
+    journals.extend(external.dir.clone());
     // If two directories have entries of a partition, the broker has moved it, and those of this directory are the newer ones.
     journals.sort_by_key(|dir| moved::is_handed_over(dir));
     let open = |key, receipts: &[Receipt]| destination(log_dir, key, owners, receipts);
     let (mut replayed, to_void) = replay_into_segments(log_dir, &journals, open)?;
-    replayed.frames_lost += u64::from(matches!(found, Found::Lost));
+    replayed.frames_lost = replayed.frames_lost.max(u64::from(external.is_lost));
     for (key, loss) in replayed.lost.clone() {
         if planted::is(Bug::LossForgotten) {
             break;
@@ -155,11 +155,15 @@ fn replay_and_retire(
     }
     let replayed = unless_waiting(replayed)?;
     // The removal of its link invalidates a journal on another disk at once.
-    let external_dir = external.map(|(dir, _lock)| dir.as_path());
+    let external_dir = external.dir.as_deref();
+    for dir in journals.iter().filter(|dir| Some(dir.as_path()) != external_dir) {
+        file_list::remove(dir)?;
+    }
     for path in to_void.iter().filter(|path| path.parent() != external_dir) {
         files::retire(path)?;
     }
-    external::remove(log_dir)?;
+    drop(external_lock);
+    paths.unlink_replayed(&external)?;
     for dir in journals.iter().filter(|dir| moved::is_handed_over(dir)) {
         aside::forget(dir)?;
     }
@@ -356,6 +360,7 @@ fn wait_if_full(
 
 /// Invalidates all files of a journal that was closed properly, the oldest first.
 pub(super) fn retire_all(dir: &Path) -> Result<(), JournalError> {
+    file_list::remove(dir)?;
     let mut files = Vec::new();
     for path in journal_files(dir)? {
         files.push((files::first_sequence(&path)?, path));

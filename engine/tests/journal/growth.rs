@@ -20,8 +20,7 @@ fn large_journal() -> JournalConfig {
 }
 
 fn file_mib(directory: &Directory) -> Vec<u64> {
-    let files = std::fs::read_dir(directory.path().join("ringlog-journal/shard-0")).unwrap();
-    let mut sizes = Vec::from_iter(files.map(|file| file.unwrap().metadata().unwrap().len() / MIB));
+    let mut sizes = Vec::from_iter(journal_file_sizes(directory).iter().map(|bytes| bytes / MIB));
     sizes.sort_unstable();
     sizes
 }

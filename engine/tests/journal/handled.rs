@@ -106,7 +106,7 @@ fn the_reuse_of_a_log_that_is_not_open_ends_at_its_receipts() {
         let directory = DataDirectory::open(Path::new(DATA)).unwrap();
         directory.forget_reuse().unwrap();
         assert!(size(LENGTH).is_some(), "Kafka does not start beside a journal");
-        directory.end_reuse().unwrap();
+        directory.end_reuse(None).unwrap();
         assert_eq!((size(REUSED), size(LENGTH)), (Some(2 * BLOCK_BYTES), None));
     });
     assert_eq!(after_a_start(&disk).len(), 3);
@@ -117,7 +117,7 @@ fn the_reuse_of_a_log_that_is_not_open_ends_at_its_receipts() {
 fn a_reader_finds_the_records_that_a_start_would_find() {
     by_hand(&killed(), || {
         let (mut journaled, key) = (Journaled::default(), partition("t"));
-        journaled.add(Path::new(DATA)).unwrap();
+        journaled.add(Path::new(DATA), None).unwrap();
         let own = journaled.own_bytes(Path::new(DIR), Some(key), &OpenState::default());
         assert_eq!(own.unwrap().unwrap().bytes, 2 * BLOCK_BYTES as u64);
         let [batch] = journaled.batches_from(key, Offset(4))[..] else {

@@ -1,21 +1,33 @@
 //! A journal on its own disk, through the engine's front door.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
+use std::sync::Arc;
 
-use engine::directory::DirectoryError;
-use engine::journal::{JOURNAL_DIR, JournalConfig, external_dir};
+use engine::directory::{DirectoryError, JournalDisk};
+use engine::journal::{JOURNAL_DIR, JournalConfig, JournalPaths, Orphan, format, ring_dir};
 use engine::log::{Log, RecordCache};
 use engine::{LogDirectory, ShardLogs};
-use types::{Offset, PartitionId, TopicPartition};
+use types::{PartitionId, TopicPartition};
 
-use super::support::{Directory, batch, config, copy_dir, lazy_journal, produce, run, topic_id};
+use super::support::{Directory, batch, config, copy_dir, lazy_journal, partition, produce, run, topic_id};
 
-/// Opens the topic `t`, with the journal in `journal_disk`.
-async fn start(log_dir: &Path, journal_disk: Option<&Path>) -> Result<(ShardLogs, Log), DirectoryError> {
-    let directory = LogDirectory::open(log_dir)?;
+fn open(log_dir: &Path, root: Option<&Path>) -> Result<Arc<LogDirectory>, DirectoryError> {
+    let disk = root.map(|root| JournalDisk {
+        root: root.to_owned(),
+        is_read_only: false,
+    });
+    LogDirectory::open_with(log_dir, disk)
+}
+
+/// Opens the topic `t`, with the journal in `root`.
+async fn start(log_dir: &Path, root: Option<&Path>) -> (ShardLogs, Log) {
+    let directory = open(log_dir, root).unwrap();
     let journal = JournalConfig {
-        external_dir: journal_disk.map(Path::to_owned),
+        external_dir: root.map(Path::to_owned),
+        file_bytes: 64 << 10,
+        files_max: 8,
         ..lazy_journal()
     };
     let partition = TopicPartition::new("t", PartitionId(0));
@@ -24,44 +36,90 @@ async fn start(log_dir: &Path, journal_disk: Option<&Path>) -> Result<(ShardLogs
     let opened = logs
         .open(&partition, topic_id("t"), Rc::new(config()), state)
         .await;
-    Ok((logs, opened.unwrap().0))
+    (logs, opened.unwrap().0)
 }
 
-/// A broker after a power cut. Its segment has the first two records, and only its journal has the third.
+/// Starts and stops, and returns the end of the log.
+fn end_after_start(log_dir: &Path, root: Option<&Path>) -> i64 {
+    run(async {
+        let (logs, log) = start(log_dir, root).await;
+        let end = log.end_offset().0;
+        log.close().await.unwrap();
+        logs.close().await.unwrap();
+        end
+    })
+}
+
+fn has_lost_frames(log_dir: &Path) -> bool {
+    open(log_dir, None).unwrap().pending_replay().has_lost_frames()
+}
+
+/// A broker after a power cut. Its segment has the first two records, and only its journal has the others.
 struct Crashed {
-    log_dir: Directory,
-    journal_disk: Directory,
+    home: Directory,
+    log_dir: PathBuf,
+    root: PathBuf,
     journal: PathBuf,
-    /// The journal as it was after the first record.
-    snapshot: Directory,
 }
 
 fn crash() -> Crashed {
-    let (live, journal_disk, snapshot) = (Directory::new(), Directory::new(), Directory::new());
-    let (log_dir, journal) = run(async {
-        let (logs, log) = start(live.path(), Some(journal_disk.path())).await.unwrap();
-        let journal = external_dir(live.path()).unwrap().expect("a link");
+    crash_after(3, true)
+}
+
+/// `snapshot` in its home is the journal as it was after the first record.
+fn crash_after(record_count: usize, is_external: bool) -> Crashed {
+    let home = Directory::new();
+    let [log_dir, root, snapshot, synced] =
+        ["data", "journals", "snapshot", "synced"].map(|name| home.path().join(name));
+    fs::create_dir(&root).unwrap();
+    let journal = run(async {
+        let (logs, log) = start(&log_dir, is_external.then_some(&root)).await;
+        let external = JournalPaths::from(&*log_dir).external_dir().unwrap();
+        let journal = external.unwrap_or(ring_dir(&log_dir));
         produce(&log, batch(1, 100, None)).await;
-        copy_dir(&journal, snapshot.path());
+        copy_dir(&journal, &snapshot);
         produce(&log, batch(1, 100, None)).await;
         logs.checkpoint().await;
-        let log_dir = live.crash();
-        produce(&log, batch(1, 100, None)).await;
-        // The original still runs, and the start of a copy must not take its journal.
-        let error = LogDirectory::open(log_dir.path()).unwrap_err().to_string();
-        assert!(error.contains("another broker may be using"), "{error}");
-        (log_dir, journal)
+        copy_dir(&log_dir.join("t-0"), &synced);
+        for _ in 2..record_count {
+            produce(&log, batch(1, 100, None)).await;
+        }
+        journal
     });
+    fs::remove_dir_all(log_dir.join("t-0")).unwrap();
+    fs::rename(synced, log_dir.join("t-0")).unwrap();
     Crashed {
+        home,
         log_dir,
-        journal_disk,
+        root,
         journal,
-        snapshot,
+    }
+}
+
+impl Crashed {
+    fn copy(&self, dir: &Path, name: &str) -> PathBuf {
+        let to = self.home.path().join(name);
+        copy_dir(dir, &to);
+        to
+    }
+
+    fn rename(&self, dir: &Path, name: &str) -> PathBuf {
+        let to = self.home.path().join(name);
+        fs::rename(dir, &to).unwrap();
+        to
+    }
+
+    fn lost(&self) -> PathBuf {
+        self.log_dir.join(JOURNAL_DIR).join("external/lost")
+    }
+
+    fn orphans(&self, log_dirs: &[&Path]) -> Vec<Orphan> {
+        Orphan::list(&self.root, log_dirs).unwrap()
     }
 }
 
 fn is_empty(dir: &Path) -> bool {
-    std::fs::read_dir(dir).unwrap().next().is_none()
+    fs::read_dir(dir).unwrap().next().is_none()
 }
 
 /// Breaks in production: an operator sets or removes the property after a crash, or old journals fill their disk.
@@ -69,18 +127,78 @@ fn is_empty(dir: &Path) -> bool {
 fn the_link_decides_what_is_replayed_and_no_journal_stays_behind() {
     for keeps_property in [true, false] {
         let crashed = crash();
-        let journal_disk = Some(crashed.journal_disk.path()).filter(|_| keeps_property);
-        run(async {
-            let (logs, log) = start(crashed.log_dir.path(), journal_disk).await.unwrap();
-            assert_eq!(log.end_offset(), Offset(3));
-            assert!(!crashed.journal.exists());
-            assert_eq!(is_empty(crashed.journal_disk.path()), !keeps_property);
-            log.close().await.unwrap();
-            logs.close().await.unwrap();
-        });
-        assert!(is_empty(crashed.journal_disk.path()));
-        assert_eq!(external_dir(crashed.log_dir.path()).unwrap(), None);
+        assert_eq!(
+            end_after_start(&crashed.log_dir, keeps_property.then_some(&crashed.root)),
+            3
+        );
+        assert!(is_empty(&crashed.root));
+        assert_eq!(
+            JournalPaths::from(&*crashed.log_dir).external_dir().unwrap(),
+            None
+        );
     }
+}
+
+/// Breaks in production: the disks of a dead machine return at other mount points, and the broker advises giving up its journal.
+#[test]
+fn a_journal_is_found_by_its_id_at_another_path() {
+    for (log_dir, root) in [("data", "moved"), ("moved", "journals"), ("moved", "moved too")] {
+        for is_of_release_0_6 in [false, true] {
+            let crashed = crash();
+            if is_of_release_0_6 {
+                fs::remove_file(crashed.journal.join("origin")).unwrap();
+            }
+            let (log_dir, root) = (
+                crashed.rename(&crashed.log_dir, log_dir),
+                crashed.rename(&crashed.root, root),
+            );
+            assert_eq!(end_after_start(&log_dir, Some(&root)), 3);
+            assert!(is_empty(&root));
+        }
+    }
+}
+
+/// Breaks in production: an operator tries the start on a copy first, and the original loses its acknowledged records.
+#[test]
+fn a_start_on_a_copy_leaves_the_journal_of_the_original() {
+    for setting in ["a copy", "the original's", "unset"] {
+        for is_original_aside in [false, true] {
+            let crashed = crash();
+            let (original, trial) = match is_original_aside {
+                true => (crashed.rename(&crashed.log_dir, "aside"), "data"),
+                false => (crashed.log_dir.clone(), "trial"),
+            };
+            let (trial, copied) = (
+                crashed.copy(&original, trial),
+                crashed.copy(&crashed.root, "copied"),
+            );
+            let root = match setting {
+                "a copy" => Some(&*copied),
+                "the original's" => Some(&*crashed.root),
+                _ => None,
+            };
+            assert_eq!(end_after_start(&trial, root), 3);
+            assert_eq!(is_empty(&copied), setting == "a copy");
+            assert!(crashed.orphans(&[&trial]).iter().all(|orphan| !orphan.is_left));
+            assert_eq!(end_after_start(&original, Some(&crashed.root)), 3, "{setting}");
+            assert!(is_empty(&crashed.root));
+        }
+    }
+}
+
+/// Breaks in production: a copy replays a journal that its original is overwriting, or can never start beside it.
+#[test]
+fn the_journal_of_a_running_original_is_not_replayed() {
+    let (live, root) = (Directory::new(), Directory::new());
+    run(async {
+        let (_logs, log) = start(live.path(), Some(root.path())).await;
+        produce(&log, batch(1, 100, None)).await;
+        let copy = live.crash();
+        let error = open(copy.path(), None).unwrap_err().to_string();
+        assert!(error.contains("another broker may be using"), "{error}");
+        fs::write(copy.path().join(JOURNAL_DIR).join("external/lost"), "").unwrap();
+        assert!(has_lost_frames(copy.path()) && !is_empty(root.path()));
+    });
 }
 
 /// Breaks in production: the journal's volume is not mounted, is that of another broker, or was restored from a snapshot. The broker
@@ -95,48 +213,119 @@ pub fn a_start_refuses_a_journal_that_is_not_the_last_one() {
         "has lost its files",
     ] {
         let crashed = crash();
-        let (log_dir, journal, real) = (crashed.log_dir.path(), &crashed.journal, Directory::new());
-        copy_dir(journal, real.path());
-        std::fs::remove_dir_all(journal).unwrap();
+        let (log_dir, journal) = (&crashed.log_dir, &crashed.journal);
+        let real = crashed.rename(journal, "real");
         match problem {
-            "is an outdated copy" => copy_dir(crashed.snapshot.path(), journal),
+            "is an outdated copy" => copy_dir(&crashed.home.path().join("snapshot"), journal),
             "is another journal" => copy_dir(&other.journal, journal),
             "has lost its files" => {
-                std::fs::create_dir(journal).unwrap();
-                std::fs::copy(real.path().join("progress"), journal.join("progress")).unwrap();
+                fs::create_dir(journal).unwrap();
+                fs::copy(real.join("progress"), journal.join("progress")).unwrap();
             }
             _ => {}
         }
-        let Err(error) = LogDirectory::open(log_dir) else {
+        let Err(error) = open(log_dir, None) else {
             panic!("the journal {problem}: acknowledged records are lost");
         };
         assert!(error.to_string().contains(problem), "{error}");
-        copy_dir(real.path(), journal);
-        let end = run(async { start(log_dir, None).await.unwrap().1.end_offset() });
-        assert_eq!(end, Offset(3), "{problem}");
+        copy_dir(&real, journal);
+        assert_eq!(end_after_start(log_dir, None), 3, "{problem}");
     }
+}
+
+/// Breaks in production: a restore or a file system check drops a file, and a replica without its last records counts as complete.
+#[test]
+fn a_journal_without_its_newest_file_is_not_whole() {
+    for is_external in [true, false] {
+        // Each record takes a block, so the last ones are in the second file.
+        let crashed = crash_after(20, is_external);
+        fs::remove_file(crashed.journal.join(format::file_name(1))).unwrap();
+        if is_external {
+            let error = open(&crashed.log_dir, None).unwrap_err().to_string();
+            assert!(error.contains("has lost some of its files"), "{error}");
+            fs::write(crashed.lost(), "").unwrap();
+        }
+        assert!(has_lost_frames(&crashed.log_dir));
+        assert!(!has_lost_frames(&crashed.log_dir), "the loss is reported again");
+        assert!(
+            (3..20).contains(&end_after_start(&crashed.log_dir, None)),
+            "the first file is replayed"
+        );
+        assert!(crashed.journal.join(format::file_name(0)).exists());
+    }
+}
+
+/// Breaks in production: after a rollback and another upgrade, all replicas of a crashed broker count as damaged.
+#[test]
+fn the_file_list_of_another_journal_is_ignored() {
+    let (crashed, earlier) = (crash_after(3, false), crash_after(20, false));
+    fs::copy(earlier.journal.join("files"), crashed.journal.join("files")).unwrap();
+    assert!(!has_lost_frames(&crashed.log_dir));
 }
 
 /// Breaks in production: a broker whose journal's disk is gone never starts again, or its replicas count as complete.
 #[test]
 fn an_operator_can_give_up_a_lost_journal() {
+    for is_damaged in [false, true] {
+        let crashed = crash();
+        let (log_dir, marker) = (&crashed.log_dir, crashed.lost());
+        let away = crashed.rename(&crashed.journal, "away");
+        let error = open(log_dir, None).unwrap_err().to_string();
+        assert!(
+            error.ends_with(&format!("create the file {}", marker.display())),
+            "{error}"
+        );
+        if is_damaged {
+            let file = away.join(format::file_name(0));
+            fs::write(&file, [&[0; 8], &fs::read(&file).unwrap()[8..]].concat()).unwrap();
+            fs::rename(&away, &crashed.journal).unwrap();
+        }
+        fs::write(&marker, "").unwrap();
+        assert!(has_lost_frames(log_dir));
+        assert!(!marker.exists(), "the next loss would be given up, too");
+        assert_eq!(end_after_start(log_dir, None), 2);
+        if !is_damaged {
+            fs::rename(&away, &crashed.journal).unwrap();
+        }
+        assert!(
+            crashed.orphans(&[log_dir])[0].is_left,
+            "its deleted records would stay for ever"
+        );
+    }
+}
+
+/// Breaks in production: the disk returns after an operator has created the file `lost`, and its acknowledged records are deleted.
+#[test]
+fn the_file_lost_gives_up_no_intact_journal() {
     let crashed = crash();
-    let log_dir = crashed.log_dir.path();
-    std::fs::remove_dir_all(&crashed.journal).unwrap();
-    let marker = log_dir.join(JOURNAL_DIR).join("external/lost");
-    let error = LogDirectory::open(log_dir).unwrap_err().to_string();
-    assert!(
-        error.ends_with(&format!("create the file {}", marker.display())),
-        "{error}"
-    );
-    std::fs::write(&marker, "").unwrap();
-    assert!(
-        LogDirectory::open(log_dir)
-            .unwrap()
-            .pending_replay()
-            .has_lost_frames()
-    );
-    assert!(!marker.exists(), "the next loss would be given up, too");
-    let end = run(async { start(log_dir, None).await.unwrap().1.end_offset() });
-    assert_eq!(end, Offset(2));
+    fs::write(crashed.lost(), "").unwrap();
+    assert!(!has_lost_frames(&crashed.log_dir));
+    assert!(is_empty(&crashed.root) && !crashed.lost().exists());
+    assert_eq!(end_after_start(&crashed.log_dir, None), 3);
+}
+
+/// Breaks in production: the kernel has made the journal's failing disk read-only, and its records cannot be rescued.
+#[test]
+fn a_journal_that_cannot_be_locked_is_replayed_and_left() {
+    let crashed = crash();
+    let lock = crashed.journal.join(".lock");
+    fs::remove_file(&lock).unwrap();
+    fs::create_dir(&lock).unwrap();
+    assert_eq!(end_after_start(&crashed.log_dir, None), 3);
+    assert!(crashed.orphans(&[&crashed.log_dir])[0].is_left);
+}
+
+/// Breaks in production: the journal of a directory that is only left out is erased, or a directory that returns stays offline.
+#[test]
+fn an_orphan_is_erased_only_while_its_directory_is_gone() {
+    let crashed = crash();
+    assert!(crashed.orphans(&[&crashed.log_dir]).is_empty());
+    let orphan = crashed.orphans(&[]).remove(0);
+    assert_eq!(orphan.partitions().unwrap(), [partition("t")].into());
+    assert!(!orphan.erase().unwrap());
+    let away = crashed.rename(&crashed.log_dir, "away");
+    assert!(orphan.erase().unwrap());
+    assert!(!crashed.journal.join(format::file_name(0)).exists() && crashed.orphans(&[]).is_empty());
+    assert_eq!(end_after_start(&away, Some(&crashed.root)), 2);
+    assert!(is_empty(&crashed.root));
 }

@@ -7,7 +7,7 @@ use bytes::BytesMut;
 use engine::batch::{
     Batch, BatchBuilder, Batches, ControlRecordType, EndTransactionMarker, Limits, Origin, validate,
 };
-use engine::journal::{Journal, JournalConfig, Owner, Replayed, replay};
+use engine::journal::{FILE_EXTENSION, Journal, JournalConfig, Owner, Replayed, replay, ring_dir};
 use engine::log::{AppendContext, Appended, Log, LogConfig, OpenState, RecoveryReport, partition_metadata};
 use reactor::SendChunk;
 use types::{
@@ -139,6 +139,19 @@ impl Directory {
         })
         .expect("the replay")
     }
+}
+
+/// The sizes of the files that have the journal's frames.
+pub fn journal_file_sizes(directory: &Directory) -> Vec<u64> {
+    let files = std::fs::read_dir(ring_dir(directory.path()))
+        .unwrap()
+        .map(Result::unwrap);
+    let files = files.filter(|file| {
+        file.path()
+            .extension()
+            .is_some_and(|found| found == FILE_EXTENSION)
+    });
+    files.map(|file| file.metadata().unwrap().len()).collect()
 }
 
 pub fn copy_dir(from: &Path, to: &Path) {

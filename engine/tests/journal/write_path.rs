@@ -69,8 +69,7 @@ fn the_ring_is_gone_round_many_times_and_its_files_stay_few() {
         for number in 0..400 {
             produce(&logs[number % 2], batch(1, 3000, None)).await;
         }
-        let dir = engine::journal::ring_dir(directory.path());
-        let files = std::fs::read_dir(dir).unwrap().count();
+        let files = journal_file_sizes(&directory).len();
         assert!(files <= 3, "{files}");
         assert!(journal.metrics().checkpoints > 5, "{:?}", journal.metrics());
         assert!(journal.metrics().bytes > 1_000_000);
@@ -164,12 +163,7 @@ fn a_close_outlasts_the_growth_of_the_ring() {
         };
         let journal = directory.journal_with(large).await;
         let log = directory.log("t", LogConfig::default(), &journal).await;
-        let sizes = || -> Vec<u64> {
-            let files = std::fs::read_dir(engine::journal::ring_dir(directory.path())).unwrap();
-            files
-                .map(|file| file.unwrap().metadata().unwrap().len())
-                .collect()
-        };
+        let sizes = || journal_file_sizes(&directory);
         let before = sizes();
         while sizes().len() == before.len() {
             produce(&log, batch(1, 9_000, None)).await;

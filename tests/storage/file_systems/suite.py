@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import shutil
 
 from broker import RINGLOG, StartFailed
 from storage import SmallDisk, copy_image, kcat, produce
@@ -14,7 +15,8 @@ SETTINGS = {"ringlog.cores": "0", "num.partitions": "1"}
 
 
 def run(t):
-    for case in [power_cuts, names_that_differ_in_case, many_cores, own_journal_disk, below_a_read_only_image]:
+    cases = [power_cuts, names_that_differ_in_case, many_cores, own_journal_disk, read_only_journal, copied_journal]
+    for case in [*cases, below_a_read_only_image]:
         with t.case(case.__doc__), contextlib.ExitStack() as stack:
             if TARGET == "kafka":
                 raise Skip("Kafka does not promise this")
@@ -142,15 +144,52 @@ def own_journal_disk(broker, stack):
     assert not (broker.data_dir / "ringlog-journal").exists() and not any((journal.mount / "ringlog").iterdir())
 
 
+def crash_with_journal(broker, journals):
+    """Returns the records of the topic `orders`."""
+    broker.settings["ringlog.journal.dir"] = str(journals)
+    lines = sorted(map(str, range(100)))
+    produce(broker.start(), "orders", 0, lines)
+    broker.kill()
+    # No sync has covered the segment, so a power cut may leave it empty.
+    os.truncate(broker.data_dir / "orders-0/00000000000000000000.log", 0)
+    return lines
+
+
+def read_only_journal(broker, stack):
+    """a journal is replayed from a read-only mount at another path"""
+    lines = crash_with_journal(broker, broker.home / "journals")
+    rescued = mount(stack, broker.home / "rescued", "mount", "-o", "bind,ro", broker.home / "journals")
+    broker.settings["ringlog.journal.dir"] = str(rescued)
+    produce(broker.start(), "orders", 0, ["new"])
+    assert values(broker, "orders") == [*lines, "new"] and broker.stop() == 0
+
+
+def copied_journal(broker, _stack):
+    """`log verify` judges a backup by its own journal, and not by that of its original"""
+    backup = broker.home / "backup"
+    crash_with_journal(broker, broker.home / "journals")
+    for name in ["data", "journals"]:
+        shutil.copytree(broker.home / name, backup / name)
+    command([RINGLOG, "log", "verify", broker.data_dir])
+    for problem in ["belongs to its original", "is missing"]:
+        code, output, _ = command([RINGLOG, "log", "verify", backup / "data"], check=False)
+        assert code == 1 and problem in output, output
+        command([RINGLOG, "log", "verify", backup])
+        command([RINGLOG, "log", "verify", backup / "data", backup / "journals"])
+        assert broker.start().stop() == 0
+
+
 def below_a_read_only_image(broker, stack):
-    """a broker starts on a mount point or a symbolic link in SquashFS, which has no fsync"""
-    tree, volume, image = (broker.home / name for name in ["tree", "volume", "system.img"])
-    for folder in [tree / "mounted", volume]:
+    """a broker and its journal start on a mount point or a symbolic link in SquashFS, which has no fsync"""
+    tree, volume, journals, image = (broker.home / name for name in ["tree", "volume", "journals", "system.img"])
+    for folder in [tree / "mounted", tree / "journals", volume, journals]:
         folder.mkdir(parents=True)
     (tree / "linked").symlink_to(volume)
     command(["mksquashfs", tree, image, "-quiet"])
     system = mount(stack, broker.home / "system", "mount", "-o", "loop,ro", image)
     command(["mount", "--bind", volume, system / "mounted"])
+    command(["mount", "--bind", journals, system / "journals"])
+    broker.settings["ringlog.journal.dir"] = str(system / "journals")
     for name in ["mounted", "linked"]:
         broker.data_dir = system / name
         produce(broker.start(), "orders", 0, [name])

@@ -80,9 +80,10 @@ impl Directories {
     pub fn end_reuse(&self, unclean: &[Unclean]) -> Result<(), DirectoryError> {
         let mut first_error = Ok(());
         for (index, dir) in self.set().iter() {
-            let Some(directory) = dir.directory().map(|directory| directory.files()) else {
+            let Some(directory) = dir.directory() else {
                 continue;
             };
+            let (external_root, directory) = (directory.journal_paths().external_root, directory.files());
             let is_clean = !unclean.iter().any(|unclean| unclean.dir == index) && !dir.replay().is_pending();
             let why = match dir.failure() {
                 // After a failure of the disk, nothing is written to it.
@@ -91,7 +92,10 @@ impl Directories {
                     has_reused.then(|| why.to_owned())
                 }
                 None if is_clean => None,
-                None => directory.end_reuse().err().map(|error| error.to_string()),
+                None => directory
+                    .end_reuse(external_root)
+                    .err()
+                    .map(|error| error.to_string()),
             };
             if let Some(why) = why {
                 let dir = dir.path().to_owned();

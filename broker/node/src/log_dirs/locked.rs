@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use config::BrokerConfig;
 use engine::LogDirectory;
-use engine::directory::{DataDirectory, DirectoryError as EngineError, MetaProperties};
+use engine::directory::{DataDirectory, DirectoryError as EngineError, JournalDisk, MetaProperties};
 use engine::log::partition_metadata::to_base64;
 use metadata::image::ClusterImage;
 use metadata::store::embedded::LOG_DIR;
@@ -18,6 +18,7 @@ use super::directories::Directories;
 use super::error::DirectoryError;
 use super::first_release;
 use super::first_start;
+use super::journal_disk;
 use super::set::{LogDir, LogDirs};
 use super::store_mark;
 
@@ -34,6 +35,7 @@ pub struct Locked {
     /// the cluster id.
     store: &'static str,
     dirs: Vec<(PathBuf, Attempt)>,
+    journal_disk: Option<JournalDisk>,
 }
 
 enum Attempt {
@@ -60,6 +62,7 @@ impl Locked {
             first_cluster_id: config.first_cluster_id.clone(),
             store,
             dirs: Vec::with_capacity(config.log_dirs.len()),
+            journal_disk: None,
         };
         for path in &config.log_dirs {
             // Kafka and its tools use absolute paths.
@@ -100,12 +103,12 @@ impl Locked {
             check_no_founding(locked.first(), open.map(|(path, _)| path.as_path()))?;
         }
         if let Some(dir) = &config.journal.dir {
-            locked
-                .check_journal_dir(dir)
-                .map_err(|source| DirectoryError::JournalDir {
-                    dir: dir.clone(),
-                    source,
-                })?;
+            let log_dirs: Vec<&Path> = locked.dirs.iter().map(|(path, _)| path.as_path()).collect();
+            let prepared = journal_disk::prepare(dir, &log_dirs);
+            locked.journal_disk = Some(prepared.map_err(|source| DirectoryError::JournalDir {
+                dir: dir.clone(),
+                source,
+            })?);
         }
         if let (Some(configured), Some(found)) = (&config.first_cluster_id, locked.cluster_id())
             && configured != found
@@ -117,19 +120,6 @@ impl Locked {
             );
         }
         Ok(locked)
-    }
-
-    /// Creates the directory of the journals. Without it, each log would quietly sync its own segments.
-    fn check_journal_dir(&self, dir: &Path) -> std::io::Result<()> {
-        if self.dirs.iter().any(|(log_dir, _)| dir.starts_with(log_dir)) {
-            return Err(std::io::Error::other("it must be outside of log.dirs"));
-        }
-        let missing_count = dir.ancestors().take_while(|above| is_missing(above)).count();
-        let probe = dir.join(format!("ringlog-probe-{}", new_id()));
-        reactor::disk::create_dir_all(&probe)?;
-        reactor::disk::remove_dir_all(&probe)?;
-        let mut parents = dir.ancestors().skip(1).take(missing_count);
-        parents.try_for_each(reactor::disk::sync_dir)
     }
 
     /// Like [`Locked::open`], but waits up to `timeout` for directories that another process has locked. A process that was
@@ -334,7 +324,8 @@ impl Locked {
         for (path, attempt) in self.dirs {
             let failed = match attempt {
                 Attempt::Open(directory, id) => {
-                    set.push(LogDir::online(path, id, Some(*directory)));
+                    let directory = directory.with_journal_disk(self.journal_disk.clone());
+                    set.push(LogDir::online(path, id, Some(directory)));
                     continue;
                 }
                 Attempt::Failed(why) => why,

@@ -19,6 +19,7 @@ mod first_store;
 mod found;
 mod free_space;
 mod incarnations;
+mod journal_disk;
 mod locked;
 mod moved_folders;
 mod owners;

@@ -46,20 +46,19 @@ impl Dump {
     pub fn run(self) -> Result<(), CliError> {
         let mut failed = 0;
         let mut total = 0;
-        let mut journals = Journals::new(&self.paths);
-        for path in &self.paths {
-            for file in files::find(path)? {
-                total += 1;
-                if !self.json {
-                    output::try_lines(&file.path.display().to_string())?;
-                }
-                match self.show(&file, &mut journals) {
-                    Ok(()) => {}
-                    Err(error @ CliError::Output(_)) => return Err(error),
-                    Err(error) => {
-                        failed += 1;
-                        output::note(&format!("ringlog: {error}"));
-                    }
+        let (found, external) = files::find_all(&self.paths)?;
+        let mut journals = Journals::new(&self.paths, external);
+        for file in found.into_iter().flatten() {
+            total += 1;
+            if !self.json {
+                output::try_lines(&file.path.display().to_string())?;
+            }
+            match self.show(&file, &mut journals) {
+                Ok(()) => {}
+                Err(error @ CliError::Output(_)) => return Err(error),
+                Err(error) => {
+                    failed += 1;
+                    output::note(&format!("ringlog: {error}"));
                 }
             }
         }
@@ -79,6 +78,14 @@ impl Dump {
                 return dump_segment::show(file, journals, &self.detail, self.json);
             }
             Kind::Journal => return dump_journal::show(file, &self.detail, self.json),
+            Kind::JournalLink => {
+                let linked = journals.external.of_link(&file.path);
+                let mut table = Table::new(["JOURNAL"]);
+                if let Some(dir) = linked.map_err(|why| damaged(&file.path, why))? {
+                    table.row([json!(dir.display().to_string())]);
+                }
+                table
+            }
             Kind::OffsetIndex { base_offset } => {
                 let mut table = Table::new(["OFFSET", "POSITION"]);
                 for entry in derived::offset_entries(base_offset, &read(&file.path)?).0 {

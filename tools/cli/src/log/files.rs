@@ -9,7 +9,8 @@ use engine::log::file_name::{
 use types::{LeanSort, Offset};
 
 use super::content::Content;
-use crate::CliError;
+use super::external_journals::ExternalJournals;
+use crate::{CliError, output};
 
 /// Levels to search: a data directory has partitions, and journals in `ringlog-journal/shard-<n>`. Deeper
 /// files are not ours.
@@ -63,6 +64,8 @@ pub enum Kind {
     RemotePart,
     OffsetCheckpoint(OffsetKind),
     Journal,
+    /// The link from a data directory to its journal on another disk.
+    JournalLink,
     MetaProperties,
     /// Exists if the broker stopped cleanly.
     CleanShutdown,
@@ -100,7 +103,11 @@ impl LogFile {
             None if name == CLEAN_SHUTDOWN => Kind::CleanShutdown,
             None if name == TOPIC_IDS => Kind::TopicIds,
             None if is_metadata_snapshot(name) => Kind::MetadataSnapshot,
-            None if format::file_number(name).is_some() => Kind::Journal,
+            None if format::file_number(name).is_some() => match path.parent().and_then(journal::linked_from)
+            {
+                Some(_) => Kind::JournalLink,
+                None => Kind::Journal,
+            },
             None => {
                 let of = OFFSET_CHECKPOINTS.iter().find(|(known, _)| *known == name);
                 Kind::OffsetCheckpoint(of?.1)
@@ -128,6 +135,24 @@ fn is_metadata_snapshot(name: &str) -> bool {
     name.strip_suffix(".checkpoint")
         .and_then(|name| name.split_once('-'))
         .is_some_and(|(offset, epoch)| digits(offset, 20) && digits(epoch, 10))
+}
+
+/// The files of each path. They include the journals on other disks that no path names, if these belong to the data directories.
+pub fn find_all(paths: &[PathBuf]) -> Result<(Vec<Vec<LogFile>>, ExternalJournals), CliError> {
+    let mut found: Vec<Vec<LogFile>> = paths.iter().map(|path| find(path)).collect::<Result<_, _>>()?;
+    let external = ExternalJournals::among(found.iter().flatten());
+    for files in &mut found {
+        let links = files.iter().filter(|file| file.kind == Kind::JournalLink);
+        // The check of a link reports why it has no journal.
+        let linked: Vec<PathBuf> = links
+            .filter_map(|link| external.of_link(&link.path).ok()?)
+            .collect();
+        for dir in linked.iter().filter(|dir| !external.is_named(dir)) {
+            output::note(&format!("ringlog: also reading the journal {}", dir.display()));
+            collect(dir, 1, files)?;
+        }
+    }
+    Ok((found, external))
 }
 
 /// The file, or all files below the directory, sorted by name.
@@ -179,12 +204,8 @@ fn collect(dir: &Path, depth: usize, found: &mut Vec<LogFile>) -> Result<(), Cli
             }
             let file = LogFile::recognise(&absolute.join(&entry.name));
             found.extend(file.map(|file| LogFile { path, ..file }));
-        } else if let Some(log_dir) = journal::linked_from(&absolute.join(&entry.name)) {
-            let linked = journal::external_dir(log_dir).map_err(|error| CliError::File {
-                path,
-                source: std::io::Error::other(error),
-            })?;
-            linked.map_or(Ok(()), |linked| collect(&linked, 1, found))?;
+        } else if journal::linked_from(&absolute.join(&entry.name)).is_some() {
+            collect(&path, 1, found)?;
         } else if depth > 1 {
             collect(&path, depth - 1, found)?;
         }

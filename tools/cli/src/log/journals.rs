@@ -11,6 +11,7 @@ use engine::log::{OpenState, partition_metadata};
 use reactor::disk;
 use types::{Offset, TopicIdPartition, TopicPartition};
 
+use super::external_journals::ExternalJournals;
 use super::files::{CLEAN_SHUTDOWN, RECOVERY_POINTS};
 use crate::output;
 
@@ -18,6 +19,7 @@ use crate::output;
 #[derive(Default)]
 pub struct Journals {
     journaled: Journaled,
+    pub external: ExternalJournals,
     /// A partition's folder may have been moved from one of these directories to another.
     unread: Vec<PathBuf>,
     /// Whether each directory that was read has journals.
@@ -26,9 +28,10 @@ pub struct Journals {
 
 impl Journals {
     /// `paths` are the arguments of the command.
-    pub fn new(paths: &[PathBuf]) -> Journals {
+    pub fn new(paths: &[PathBuf], external: ExternalJournals) -> Journals {
         Journals {
             journaled: Journaled::default(),
+            external,
             unread: paths
                 .iter()
                 .filter_map(|path| std::path::absolute(path).ok())
@@ -101,7 +104,12 @@ impl Journals {
         let own = partition_dir.parent().map(Path::to_owned);
         for dir in own.into_iter().chain(std::mem::take(&mut self.unread)) {
             self.read.entry(dir).or_insert_with_key(|dir| {
-                self.journaled.add(dir).unwrap_or_else(|error| {
+                let add = |external_dir| {
+                    self.journaled
+                        .add(dir, external_dir)
+                        .map_err(|error| error.to_string())
+                };
+                self.external.of(dir).and_then(add).unwrap_or_else(|error| {
                     output::note(&format!(
                         "ringlog: the records that only the journal has are left out: {error}"
                     ));

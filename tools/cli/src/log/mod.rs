@@ -8,6 +8,7 @@ mod derived;
 mod dump;
 mod dump_journal;
 mod dump_segment;
+mod external_journals;
 mod files;
 mod finding;
 mod journals;

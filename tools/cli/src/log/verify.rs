@@ -15,6 +15,7 @@ use types::Offset;
 
 use super::derived;
 use super::dump::read;
+use super::external_journals::ExternalJournals;
 use super::files::{self, Kind, LogFile};
 use super::finding::Findings;
 use super::journals::Journals;
@@ -56,10 +57,10 @@ impl Verify {
     fn verify_files(self) -> Result<(), CliError> {
         let mut findings = Findings::default();
         let mut count = 0;
-        for path in &self.paths {
-            let found = files::find(path)?;
+        let (of_paths, external) = files::find_all(&self.paths)?;
+        for found in of_paths {
             count += found.len();
-            verify(found, &mut findings)?;
+            verify(found, &external, &mut findings)?;
         }
         let json = || {
             let found: Vec<Value> = findings.0.iter().map(super::finding::Finding::to_json).collect();
@@ -86,8 +87,11 @@ impl Verify {
 }
 
 /// Checks the files in the order of their names, so that each segment is compared with the previous one.
-fn verify(files: Vec<LogFile>, findings: &mut Findings) -> Result<(), CliError> {
-    let mut verifier = Verifier::default();
+fn verify(files: Vec<LogFile>, external: &ExternalJournals, findings: &mut Findings) -> Result<(), CliError> {
+    let mut verifier = Verifier {
+        receipts: Journals::new(&[], external.clone()),
+        ..Verifier::default()
+    };
     // the other files are small beside those with batches
     let has_batches = |file: &&LogFile| {
         matches!(
@@ -105,8 +109,8 @@ fn verify(files: Vec<LogFile>, findings: &mut Findings) -> Result<(), CliError> 
         verifier.verify(file, findings, &progress)?;
         bytes_done += Some(file).filter(has_batches).map_or(0, bytes);
     }
-    for journal in verifier.journals.values() {
-        journal.finish(findings);
+    for (dir, journal) in &verifier.journals {
+        journal.finish(dir, findings);
     }
     verifier.directories.finish(findings);
     Ok(())
@@ -189,6 +193,11 @@ impl Verifier {
                 Err(error) => findings.unreadable(path, None, "checkpoint", error),
             },
             Kind::Journal => self.journals.entry(dir).or_default().add_file(path, findings)?,
+            Kind::JournalLink => {
+                if let Err(why) = self.receipts.external.of_link(path) {
+                    findings.unreadable(path, None, "link", why);
+                }
+            }
             Kind::MetaProperties => {
                 if let Err(error) = MetaProperties::parse(&read(path)?) {
                     findings.unreadable(path, None, "properties", error);

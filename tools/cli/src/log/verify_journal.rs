@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use engine::batch::{Batch, BatchError};
 use engine::journal::format::{Entry, EntryKind, entries, file_number};
+use engine::journal::missing_files;
 use engine::journal::scan::{FrameReader, ScanEnd, ScanError, find_later_frame};
 use reactor::{File, OpenMode};
 use uuid::Uuid;
@@ -145,8 +146,17 @@ impl Journal {
         }
     }
 
-    /// After the last file: checks that no frame is missing that a start would replay.
-    pub fn finish(&self, findings: &mut Findings) {
+    /// After the last file: checks that no file of `dir` is missing, and no frame that a start would replay.
+    pub fn finish(&self, dir: &Path, findings: &mut Findings) {
+        // The directory of a bare file name is empty, and cannot be listed.
+        match missing_files(&Path::new(".").join(dir)) {
+            Ok(missing) => {
+                for name in missing.iter().filter_map(|path| path.file_name()) {
+                    findings.unreadable(&dir.join(name), None, "journal", "the file is missing");
+                }
+            }
+            Err(error) => findings.unreadable(dir, None, "journal", error),
+        }
         let Some((greatest, (path, position))) = self.frames.last_key_value() else {
             return;
         };

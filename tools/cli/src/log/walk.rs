@@ -169,7 +169,7 @@ mod tests {
             bytes: batch(7, 10).len() as u64,
         };
         std::fs::write(dir.path().join("ringlog-reused-segment"), length.encode()).unwrap();
-        let own_bytes = Journals::new(&[]).own_bytes(&path, Offset(7)).unwrap();
+        let own_bytes = Journals::default().own_bytes(&path, Offset(7)).unwrap();
         let mut walk = Walk::open(&path, own_bytes).unwrap();
         assert!(walk.next_batch().unwrap().is_some());
         assert!(walk.next_batch().unwrap().is_none());

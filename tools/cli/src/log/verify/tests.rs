@@ -70,7 +70,12 @@ impl Partition {
 
     fn findings(&self) -> Vec<String> {
         let mut findings = Findings::default();
-        verify(files::find(self.dir.path()).unwrap(), &mut findings).unwrap();
+        verify(
+            files::find(self.dir.path()).unwrap(),
+            &ExternalJournals::default(),
+            &mut findings,
+        )
+        .unwrap();
         let prefix = format!("{}/", self.dir.path().display());
         findings
             .0
@@ -205,7 +210,12 @@ impl Directory {
 
     fn findings(&self) -> Vec<String> {
         let mut findings = Findings::default();
-        verify(files::find(self.0.path()).unwrap(), &mut findings).unwrap();
+        verify(
+            files::find(self.0.path()).unwrap(),
+            &ExternalJournals::default(),
+            &mut findings,
+        )
+        .unwrap();
         let prefix = format!("{}/", self.0.path().display());
         let text = |finding: &crate::log::finding::Finding| finding.to_string().replace(&prefix, "");
         findings.0.iter().map(text).collect()
@@ -399,6 +409,19 @@ fn journals_are_checked_file_by_file_and_as_a_whole() {
         [format!(
             "{SECOND}: position 0: journal: journal file header of 64 bytes ends after 4"
         )]
+    );
+}
+
+/// Breaks in production: a backup that lacks the newest records passes the check.
+#[test]
+fn a_missing_file_of_a_journal_is_found() {
+    let dir = Directory::new();
+    dir.write(FIRST, &journal(9, 1, &[1, 2, 3]));
+    let list = format!("{}\n00000001.journal\n00000002.journal\n", Uuid::from_u128(9));
+    dir.write("ringlog-journal/shard-0/files", list.as_bytes());
+    assert_eq!(
+        dir.findings(),
+        [format!("{SECOND}: journal: the file is missing")]
     );
 }
 
