@@ -48,13 +48,12 @@ pub struct RebuildQuorum {
 
 impl RebuildQuorum {
     pub fn run(self) -> Result<(), CommandError> {
-        let config = self.broker.config()?;
+        let (config, dir) = self.broker.load()?;
         let StoreUrl::Quorum(listed) = &config.store else {
             let text =
                 "this command needs a quorum of brokers: pass the broker's --store quorum://ID@HOST:PORT,...";
             return Err(CliError::Usage(text.to_owned()).into());
         };
-        let dir = config.log_dirs.first().cloned().unwrap_or_default();
         let has_metadata = log_dirs::has_metadata(&dir).map_err(|source| CliError::File {
             path: dir.clone(),
             source,

@@ -40,8 +40,7 @@ pub struct RestoreStore {
 
 impl RestoreStore {
     pub fn run(self) -> Result<(), CommandError> {
-        let config = self.broker.config()?;
-        let dir = config.log_dirs.first().cloned().unwrap_or_default();
+        let (config, dir) = self.broker.load()?;
         let saved = SavedImage::load(&dir)?;
         let _locked = Locked::open(&config, store::in_use(&config).scheme()).map_err(ServeError::from)?;
         let url = target(&config, &saved)?;

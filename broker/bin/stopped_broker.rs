@@ -30,7 +30,8 @@ pub struct StoppedBroker {
 }
 
 impl StoppedBroker {
-    pub fn config(&self) -> Result<BrokerConfig, CommandError> {
+    /// Returns the broker's configuration, and its first log directory, which has the metadata.
+    pub fn load(&self) -> Result<(BrokerConfig, PathBuf), CommandError> {
         let mut settings = Settings::default();
         if let Some(path) = &self.config {
             let content = std::fs::read(path).map_err(|source| CliError::File {
@@ -58,6 +59,8 @@ impl StoppedBroker {
         settings.resolve(&config::Environment::of_process(reactor::disk::read))?;
         log_dirs::excuse_earlier_release(&mut settings);
         let (config, _) = BrokerConfig::for_directory(settings, &log_dirs::use_before_move)?;
-        Ok(log_dirs::adopt_node_id(config).map_err(ServeError::from)?)
+        let config = log_dirs::adopt_node_id(config).map_err(ServeError::from)?;
+        let dir = config.log_dirs.first().cloned().unwrap_or_default();
+        Ok((config, dir))
     }
 }
