@@ -14,6 +14,17 @@ fn simulate(disk: &SimDisk, test: impl Future<Output = ()>) {
     assert_eq!(outcome, Outcome::Done(()));
 }
 
+/// Opens these replicas, and appends a record at their leader. Returns when all of them have it.
+async fn open_and_replicate(cluster: &Cluster, ids: &[u16], record: Record) -> Vec<QuorumMetaLog> {
+    let logs = Vec::from_iter(ids.iter().map(|id| cluster.open(*id)));
+    let (index, epoch) = leader(&logs).await;
+    let appended = logs[index].append(epoch, &[record]).await.expect("appends");
+    for log in &logs {
+        until(log, appended.last_offset.next()).await;
+    }
+    logs
+}
+
 /// A record of a little more than 30,000 bytes.
 fn large() -> Record {
     let topic = TopicRecord {
@@ -30,14 +41,7 @@ fn members_restart_elect_and_follow_on_a_full_disk() {
     for number in 1..=4 {
         LocalNetwork::forget();
         simulate(&disk, async {
-            let logs: Vec<_> = (1..=4).map(|id| cluster.open(id)).collect();
-            let (index, epoch) = leader(&logs).await;
-            let appended = logs[index]
-                .append(epoch, &[topic(number)])
-                .await
-                .expect("appends");
-            for log in &logs {
-                until(log, appended.last_offset.next()).await;
+            for log in &open_and_replicate(&cluster, &[1, 2, 3, 4], topic(number)).await {
                 assert_eq!(records(log), (1..=number).map(topic).collect::<Vec<_>>());
             }
             disk.fill();
@@ -113,15 +117,7 @@ fn a_replica_asks_for_space_to_keep_its_log_after_a_rebuild() {
     for (number, ids) in [(1, &[1, 2, 3, 4][..]), (2, &[2, 3, 4])] {
         LocalNetwork::forget();
         simulate(&disk, async {
-            let logs = Vec::from_iter(ids.iter().map(|id| cluster.open(*id)));
-            let (index, epoch) = leader(&logs).await;
-            let appended = logs[index]
-                .append(epoch, &[topic(number)])
-                .await
-                .expect("appends");
-            for log in &logs {
-                until(log, appended.last_offset.next()).await;
-            }
+            open_and_replicate(&cluster, ids, topic(number)).await;
         });
     }
     LocalNetwork::forget();
