@@ -15,6 +15,31 @@ pub const FOLDER: &str = "ringlog-kept";
 /// Long enough to notice a lost store after a weekend, and short enough for the credentials of deleted users.
 const KEPT_MS: i64 = 7 * 24 * 3_600_000;
 
+/// A file or a directory in the folder.
+pub(super) struct Entry {
+    pub(super) path: PathBuf,
+    /// The name that [`new_entry`] was given.
+    pub(super) name: String,
+    /// A temporary file, whose write has not finished.
+    pub(super) is_partial: bool,
+    created_ms: i64,
+    is_dir: bool,
+}
+
+impl Entry {
+    fn parse(folder: &Path, entry: &DirEntry) -> Option<Entry> {
+        let final_name = entry.name.strip_suffix(".tmp");
+        let (name, time) = final_name.unwrap_or(&entry.name).rsplit_once('-')?;
+        Some(Entry {
+            path: folder.join(&entry.name),
+            name: name.to_owned(),
+            is_partial: final_name.is_some(),
+            created_ms: time.parse().ok()?,
+            is_dir: entry.is_dir,
+        })
+    }
+}
+
 /// Moves the closed metadata log of the data directory into the folder.
 pub(super) fn keep_log(dir: &Path) -> io::Result<()> {
     let path = new_entry(dir, "log")?;
@@ -68,19 +93,20 @@ pub(super) fn write_checked(path: &Path, bytes: &[u8]) -> io::Result<()> {
     Err(io::Error::other("the copy differs from its original"))
 }
 
-fn entries(dir: &Path) -> io::Result<Vec<DirEntry>> {
-    match disk::read_dir(&dir.join(FOLDER)) {
+/// Lists the folder, without files whose names do not end with a time.
+pub(super) fn entries(dir: &Path) -> io::Result<Vec<Entry>> {
+    let folder = dir.join(FOLDER);
+    match disk::read_dir(&folder) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-        listed => listed,
+        listed => Ok(Vec::from_iter(
+            listed?.iter().filter_map(|entry| Entry::parse(&folder, entry)),
+        )),
     }
 }
 
 fn entries_named(dir: &Path, name: &str) -> io::Result<Vec<PathBuf>> {
-    let mut found = entries(dir)?;
-    found.retain(|entry| entry.name.rsplit_once('-').is_some_and(|(own, _)| own == name));
-    Ok(Vec::from_iter(
-        found.iter().map(|entry| dir.join(FOLDER).join(&entry.name)),
-    ))
+    let found = entries(dir)?.into_iter().filter(|entry| entry.name == name);
+    Ok(found.map(|entry| entry.path).collect())
 }
 
 /// Creates the folder, and returns an unused path in it.
@@ -97,16 +123,13 @@ pub(super) fn new_entry(dir: &Path, name: &str) -> io::Result<PathBuf> {
 
 /// Deletes the entries that have been kept for long enough. The caller knows that the cluster's store works.
 pub(crate) fn remove_expired(dir: &Path, now: Timestamp) -> io::Result<()> {
-    let folder = dir.join(FOLDER);
     for entry in entries(dir)? {
-        let time = entry.name.trim_end_matches(".tmp").rsplit_once('-');
-        let created = time.and_then(|(_, ms)| ms.parse::<i64>().ok());
-        if created.is_some_and(|created| created.saturating_add(KEPT_MS) <= now.0) {
+        if entry.created_ms.saturating_add(KEPT_MS) <= now.0 {
             match entry.is_dir {
-                true => disk::remove_dir_all(&folder.join(&entry.name))?,
-                false => disk::remove_file(&folder.join(&entry.name))?,
+                true => disk::remove_dir_all(&entry.path)?,
+                false => disk::remove_file(&entry.path)?,
             }
-            tracing::info!(name = entry.name, "an old copy of the metadata is deleted");
+            tracing::info!(path = %entry.path.display(), "an old copy of the metadata is deleted");
         }
     }
     Ok(())

@@ -75,7 +75,7 @@ impl SavedImage {
 
     /// Writes the image into the data directory, reads it back, and then deletes earlier ones. Blocks the thread.
     pub(crate) fn save(&self, dir: &Path) -> std::io::Result<()> {
-        let (end, earlier) = (self.end_offset(), saved_in(dir));
+        let (end, earlier) = (self.end_offset(), saved_in(dir)?);
         if earlier.iter().any(|(other, _)| *other == end) {
             return Ok(());
         }
@@ -91,7 +91,11 @@ impl SavedImage {
 
     /// The latest image in a data directory.
     pub fn load(dir: &Path) -> Result<SavedImage, SavedImageError> {
-        let latest = saved_in(dir).into_iter().max();
+        let saved = saved_in(dir).map_err(|error| SavedImageError::Invalid {
+            path: dir.join(kept::FOLDER),
+            what: error.to_string(),
+        })?;
+        let latest = saved.into_iter().max();
         let (_, path) = latest.ok_or_else(|| SavedImageError::Missing(dir.to_owned()))?;
         let bytes = disk::read(&path).map_err(|error| error.to_string());
         let decoded = bytes.and_then(|bytes| SavedImage::decode(&bytes).map_err(|error| error.to_string()));
@@ -180,15 +184,13 @@ fn snapshot_of(image: &ClusterImage, id: SnapshotId) -> Result<Vec<u8>, OpenErro
 }
 
 /// The whole images in a data directory, with their end offsets.
-fn saved_in(dir: &Path) -> Vec<(Offset, PathBuf)> {
-    let folder = dir.join(kept::FOLDER);
-    let of_entry = |entry: disk::DirEntry| {
-        let (end, time) = entry.name.strip_prefix(NAME)?.split_once('-')?;
-        time.parse::<i64>().ok()?;
-        Some((Offset(end.parse().ok()?), folder.join(&entry.name)))
-    };
-    let entries = disk::read_dir(&folder).unwrap_or_default();
-    entries.into_iter().filter_map(of_entry).collect()
+fn saved_in(dir: &Path) -> std::io::Result<Vec<(Offset, PathBuf)>> {
+    let whole = kept::entries(dir)?.into_iter().filter(|entry| !entry.is_partial);
+    let images = whole.filter_map(|entry| {
+        let end = entry.name.strip_prefix(NAME)?.parse().ok()?;
+        Some((Offset(end), entry.path))
+    });
+    Ok(images.collect())
 }
 
 #[cfg(test)]
@@ -223,13 +225,27 @@ mod tests {
         for end in [9, 10, 10, 8] {
             ending_at(end).save(dir).unwrap();
         }
-        assert_eq!(saved_in(dir).len(), 2);
+        std::fs::write(dir.join(kept::FOLDER).join("image-11-1000.tmp"), "").unwrap();
+        assert_eq!(saved_in(dir).unwrap().len(), 2);
         let (found, saved) = (SavedImage::load(dir).unwrap(), ending_at(10));
         assert_eq!(found.image.position(), saved.image.position());
         assert_eq!(found.image.to_records(), saved.image.to_records());
         assert_eq!((found.log_id, found.secret), (saved.log_id, saved.secret));
         ending_at(8 + OFFSETS_LEFT_OUT).save(dir).unwrap();
-        assert_eq!(saved_in(dir).len(), 3, "a forced restore from the older one");
+        assert_eq!(
+            saved_in(dir).unwrap().len(),
+            3,
+            "a forced restore from the older one"
+        );
+    }
+
+    /// Breaks in production: the operator is told that a broker has no image, and restores the older one of another broker.
+    #[test]
+    fn a_folder_that_cannot_be_listed_is_an_error() {
+        let temp = tempfile::tempdir().unwrap();
+        std::fs::write(temp.path().join(kept::FOLDER), "").unwrap();
+        let loaded = SavedImage::load(temp.path());
+        assert!(matches!(loaded, Err(SavedImageError::Invalid { .. })));
     }
 
     /// Breaks in production: a restore writes a part of the metadata, and the brokers set the other topics aside.
