@@ -32,12 +32,13 @@ const BEFORE_LEADING_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a broker that was left behind may wait for a read or an append of the previous store, which may never answer.
 const FOLLOW_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What a broker knows of the log in its own store. A backup of the next store may show an earlier move to it, which does not count.
+/// Offsets of the metadata log that this broker has seen. A log in another store counts as a missed move only if it lies beyond them:
+/// a restored backup of that store may show an earlier move to it.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Known {
-    /// The log has been in this store since this offset, or longer.
+    /// The broker's current store has had the log from this offset on, at the latest. A missed move has a higher offset.
     pub(super) since: Offset,
-    /// For a broker that has not read its log yet: the cluster's log has reached this offset.
+    /// The end offset up to which the broker had followed the log before this start. Zero once it has opened its store.
     pub(super) reached: Offset,
 }
 
@@ -80,7 +81,7 @@ pub(super) async fn unless_moved<T>(
 
 /// The kind of store to which the cluster has moved, if this broker may join it.
 pub(super) async fn find(own: &Relocation, known: Known) -> Option<String> {
-    let found = ask(own, known, voters(own), ANSWER_TIMEOUT).await?;
+    let found = ask(own, known, ANSWER_TIMEOUT).await?;
     found.is_open.then_some(found.kind)
 }
 
@@ -91,12 +92,15 @@ pub(super) async fn find_before_leading(state: &SharedState, image: &ClusterImag
     {
         return None;
     }
-    let others = image.nodes().values().filter(|node| node.id != state.me.id);
-    let asked = match own.next() {
-        Some(_) => voters(own),
-        None => others.filter_map(|node| control_endpoint(node)).collect(),
+    let known = Known::of(image);
+    let found = match own.next() {
+        Some(_) => ask(own, known, BEFORE_LEADING_TIMEOUT).await?,
+        None => {
+            let others = image.nodes().values().filter(|node| node.id != state.me.id);
+            let endpoints = others.filter_map(|node| control_endpoint(node)).collect();
+            ask_brokers(own, known, endpoints, BEFORE_LEADING_TIMEOUT).await?
+        }
     };
-    let found = ask(own, Known::of(image), asked, BEFORE_LEADING_TIMEOUT).await?;
     (found.is_open || own.next().is_none()).then_some(found.kind)
 }
 
@@ -106,13 +110,7 @@ pub(super) async fn may_lead(state: &SharedState) -> bool {
     if own.next().is_none() || state.session.is_live(reactor::now()) || planted::is(Bug::LeadsWithoutAsking) {
         return true;
     }
-    let found = ask(
-        own,
-        Known::of(&state.image()),
-        voters(own),
-        BEFORE_LEADING_TIMEOUT,
-    )
-    .await;
+    let found = ask(own, Known::of(&state.image()), BEFORE_LEADING_TIMEOUT).await;
     found.is_none()
 }
 
@@ -136,7 +134,7 @@ pub(super) async fn watch(state: &SharedState) -> ServiceFault {
         } else {
             ANSWER_TIMEOUT
         };
-        let found = ask(own, Known::of(&image), voters(own), timeout).await;
+        let found = ask(own, Known::of(&image), timeout).await;
         if let Some(found) = found.filter(|found| found.is_open && found.kind == kind && own.next().is_some())
         {
             // The shards have applied records that the cluster's log lacks.
@@ -154,16 +152,22 @@ pub(super) async fn watch(state: &SharedState) -> ServiceFault {
     std::future::pending().await
 }
 
-/// The voters of both stores in the configuration.
-fn voters(own: &Relocation) -> Vec<Endpoint> {
+/// [`ask_brokers`] with the voters of both stores in the configuration.
+async fn ask(own: &Relocation, known: Known, timeout: Duration) -> Option<Found> {
     let stores = [own.store()]
         .into_iter()
         .chain(own.next().map(|(_, next)| &next.config));
-    stores.flat_map(StoreConfig::voter_endpoints).collect()
+    let voters = stores.flat_map(StoreConfig::voter_endpoints).collect();
+    ask_brokers(own, known, voters, timeout).await
 }
 
 /// Asks the next store and `brokers` at once whether the cluster has made a later move than this broker knows.
-async fn ask(own: &Relocation, known: Known, brokers: Vec<Endpoint>, timeout: Duration) -> Option<Found> {
+async fn ask_brokers(
+    own: &Relocation,
+    known: Known,
+    brokers: Vec<Endpoint>,
+    timeout: Duration,
+) -> Option<Found> {
     let cluster_id = own.cluster_id.as_deref()?;
     if planted::is(Bug::MoveNotSought) {
         return None;
