@@ -41,7 +41,7 @@ impl<'a> Layers<'a> {
         Layers::new(&NONE, &NONE, settings)
     }
 
-    /// The same layers for the controller, which may read only properties that have a [`controller::source`].
+    /// Marks the layers as read by the controller. A debug build then panics at a property that has no [`controller::source`].
     pub(super) fn of_controller(self) -> Layers<'a> {
         Layers {
             is_of_controller: true,

@@ -122,7 +122,7 @@ impl StoreConfig {
         })
     }
 
-    /// The same store through one of its [`StoreConfig::endpoints`].
+    /// A copy of this configuration that connects only to `endpoint`, one of the [`StoreConfig::endpoints`] of etcd or ZooKeeper.
     #[cfg_attr(not(any(feature = "etcd", feature = "zookeeper")), allow(unused_variables))]
     pub(super) fn through(&self, endpoint: &Endpoint) -> StoreConfig {
         let mut config = self.clone();

@@ -1,7 +1,7 @@
 //! `metadata.quorum`: how far this replica has seen the log committed ([`Seen`]).
 //!
 //! The file is beside the log's folder, so that it outlasts an operator who empties that. It is overwritten in place, and no commit waits
-//! for its sync: an old value only protects fewer records, and a damaged one counts as none.
+//! for its fsync: an old value only protects fewer records, and a damaged one counts as none.
 
 use std::cell::{Cell, OnceCell};
 use std::io;
@@ -19,7 +19,7 @@ use crate::store::meta_log::SnapshotId;
 
 pub const SEEN_FILE: &str = "metadata.quorum";
 const VERSION: &str = "1";
-/// A burst of changes costs one sync. The copies that operators restore are much older than this.
+/// A burst of changes costs one fsync. The copies that operators restore are much older than this.
 const SYNC_PAUSE: Duration = Duration::from_secs(1);
 
 pub(super) struct SeenFile {
