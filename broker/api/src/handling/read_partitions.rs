@@ -207,7 +207,11 @@ async fn read_partition(
         ) {
             Ok(read) => return read,
             // boxed: rare, and large if hundreds of partitions are read at once
-            Err(absent) => Box::pin(absent.fetch()).await,
+            Err(absent) => Box::pin(partition.read_page(absent, &bounds.reader)).await,
+        }
+        // On another shard than its connection, this task outlives the fetch.
+        if bounds.reader.is_gone() {
+            return PartitionRead::refused(ErrorCode::RequestTimedOut);
         }
         tries += 1;
     }

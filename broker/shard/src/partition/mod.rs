@@ -12,6 +12,7 @@ mod leader_epoch;
 mod leadership;
 mod marker;
 mod mirror;
+mod page_reads;
 #[allow(clippy::module_inception)] // why: the noun is "partition" on both levels
 mod partition;
 mod produce_error;

@@ -22,6 +22,7 @@ use super::acknowledgements::Acknowledgements;
 use super::follower::Follower;
 use super::isr_changes::IsrChanges;
 use super::mirror::MirrorState;
+use super::page_reads::PageReads;
 use super::purgatory::Watchers;
 use super::role::Role;
 use super::schema_queues::SchemaQueues;
@@ -68,6 +69,7 @@ pub struct Partition {
     /// The log has damage for which no other replica has supplied the records in time.
     pub is_beyond_repair: Cell<bool>,
     pub(super) watchers: RefCell<Watchers>,
+    pub(super) page_reads: PageReads,
     /// End offset and size of appends above the high watermark, oldest first. Bounded by the requests in
     /// flight.
     pub(super) unreadable: RefCell<VecDeque<(Offset, i64)>>,
@@ -142,6 +144,7 @@ impl Partition {
             is_verifying: Cell::new(false),
             is_beyond_repair: Cell::new(false),
             watchers: RefCell::default(),
+            page_reads: PageReads::default(),
             unreadable: RefCell::default(),
             max_decompressed_bytes,
             committing_unawaited: Cell::new(false),
