@@ -50,8 +50,8 @@ pub struct Host<C: Coordinator> {
     calls: RefCell<VecDeque<C::Call>>,
     called: Notify,
     deadlines: RefCell<CommitDeadlines>,
-    /// Whether the log has a warning since the last commit.
-    has_warned: Cell<bool>,
+    /// An append has timed out, and none has been committed since. Further ones are rejected, which bounds `uncommitted`.
+    is_overdue: Cell<bool>,
     /// The last append has failed. The log has one line for many.
     has_failed: Cell<bool>,
     appended: Notify,
@@ -82,7 +82,7 @@ impl<C: Hosted> Host<C> {
             calls: RefCell::default(),
             called: Notify::new(),
             deadlines: RefCell::new(deadlines),
-            has_warned: Cell::new(false),
+            is_overdue: Cell::new(false),
             has_failed: Cell::new(false),
             appended: Notify::new(),
             timers_changed: Notify::new(),
@@ -256,12 +256,15 @@ impl<C: Hosted> Host<C> {
                 self.wait_for(end, Uncommitted::Records(ticket));
             }
             Err(error) => {
-                if !self.has_failed.replace(true) {
+                // The timeout of an overdue append has been logged already.
+                if !matches!(error, ProduceError::Overdue) && !self.has_failed.replace(true) {
                     tracing::error!(topic = C::TOPIC, partition = self.partition.id.partition.0, %error, "a coordinator's records were not appended");
                 }
                 let failure = match error {
                     ProduceError::Unavailable(_) | ProduceError::Deposed => AppendFailure::NotLeader,
-                    ProduceError::NotEnoughReplicas(_) => AppendFailure::NotEnoughReplicas,
+                    ProduceError::NotEnoughReplicas(_) | ProduceError::Overdue => {
+                        AppendFailure::NotEnoughReplicas
+                    }
                     ProduceError::Batch(BatchError::TooLarge { .. })
                     | ProduceError::Append(AppendError::LargerThanSegment { .. }) => AppendFailure::TooLarge,
                     ProduceError::Disk(_) | ProduceError::Append(_) => AppendFailure::Storage,
@@ -290,6 +293,9 @@ impl<C: Hosted> Host<C> {
         }
         let shard = self.shard.upgrade().ok_or(ProduceError::Deposed)?;
         check_replicas(&shard, &self.partition)?;
+        if self.is_overdue.get() {
+            return Err(ProduceError::Overdue);
+        }
         let appended = self.partition.append(batch.build()?, Origin::Coordinator)?;
         Ok(appended.commit_offset())
     }
@@ -361,7 +367,7 @@ impl<C: Hosted> Host<C> {
     fn report_records(&self, up_to: Option<Ticket>) {
         let Some(ticket) = up_to else { return };
         self.deadlines.borrow_mut().committed(ticket);
-        self.has_warned.set(false);
+        self.is_overdue.set(false);
         self.handle(Event::Committed { up_to: ticket });
     }
 
@@ -404,7 +410,7 @@ impl<C: Hosted> Host<C> {
             let expired = self.deadlines.borrow_mut().pop_expired(monotonic(reactor::now()));
             let Some(ticket) = expired else { return };
             self.handle(Event::CommitTimedOut { ticket });
-            if !self.has_warned.replace(true) {
+            if !self.is_overdue.replace(true) {
                 tracing::warn!(
                     topic = C::TOPIC,
                     partition = self.partition.id.partition.0,

@@ -28,6 +28,8 @@ pub enum ProduceError {
     NotEnoughReplicasAfterAppend(TooFewInSync),
     #[error("appended, but not replicated to the whole ISR in time")]
     TimedOut,
+    #[error("earlier records are still not replicated, although their time is over")]
+    Overdue,
     /// Another broker may lead already. It may keep or truncate the records.
     #[error("this broker no longer leads the partition, or may have lost it")]
     Deposed,
@@ -92,7 +94,7 @@ impl ProduceError {
             ProduceError::Disk(_) | ProduceError::NoRoom => ErrorCode::KafkaStorageError,
             ProduceError::Build(_) => ErrorCode::UnknownServerError,
             ProduceError::Unavailable(code) => *code,
-            ProduceError::NotEnoughReplicas(_) => ErrorCode::NotEnoughReplicas,
+            ProduceError::NotEnoughReplicas(_) | ProduceError::Overdue => ErrorCode::NotEnoughReplicas,
             ProduceError::NotEnoughReplicasAfterAppend(_) => ErrorCode::NotEnoughReplicasAfterAppend,
             ProduceError::TimedOut => ErrorCode::RequestTimedOut,
             ProduceError::Deposed => ErrorCode::NotLeaderOrFollower,
