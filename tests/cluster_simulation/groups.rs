@@ -262,11 +262,26 @@ impl Member {
 pub async fn commit_offset(
     access: &Access,
     group: &'static str,
-    (member_id, epoch): (&str, i32),
+    member: (&str, i32),
     partition: i32,
     offset: i64,
 ) -> bool {
-    let request = OffsetCommitRequest {
+    let request = offset_commit(group, member, partition, offset);
+    let of = Coordinated::Group(group);
+    let Some(answer) = access.ask_coordinator(of, WITH_EPOCH, &request).await else {
+        return false;
+    };
+    let code = answer.topics.first().and_then(|topic| topic.partitions.first());
+    code.is_some_and(|partition| partition.error_code.is_ok())
+}
+
+pub fn offset_commit(
+    group: &'static str,
+    (member_id, epoch): (&str, i32),
+    partition: i32,
+    offset: i64,
+) -> OffsetCommitRequest {
+    OffsetCommitRequest {
         group_id: group.into(),
         generation_id_or_member_epoch: epoch,
         member_id: member_id.into(),
@@ -282,13 +297,7 @@ pub async fn commit_offset(
             ..OffsetCommitTopic::default()
         }],
         ..OffsetCommitRequest::default()
-    };
-    let of = Coordinated::Group(group);
-    let Some(answer) = access.ask_coordinator(of, WITH_EPOCH, &request).await else {
-        return false;
-    };
-    let code = answer.topics.first().and_then(|topic| topic.partitions.first());
-    code.is_some_and(|partition| partition.error_code.is_ok())
+    }
 }
 
 /// The group's offset, or -1. `None` after an error, or while a transaction may change a stable offset.

@@ -108,6 +108,8 @@ pub const FAILBACK: &str = "both clusters are equal after a failback";
 pub const EPOCH_LEAD: &str = "a mirror's leader epoch is above those of its batches";
 /// Topics, groups, producers and connections that are gone keep no memory.
 pub const MEMORY_LEVELS_OFF: &str = "memory levels off";
+/// The brokers' memory stops growing under clients that never wait, whatever they send.
+pub const BOUNDED_QUEUES: &str = "every queue is bounded";
 /// A partition keeps its replication factor, and loses a replica only when the new ones are in sync.
 pub const COPIES: &str = "a move adds before it removes";
 /// Only a decommission or healing may lower the number of a partition's racks, and healing only if a rack has no other broker.

@@ -17,10 +17,12 @@ mod damage;
 mod faults;
 mod first_requests;
 mod flapping;
+mod floods;
 mod full_disk;
 mod full_store;
 mod groups;
 mod harm;
+mod heap;
 mod identity;
 mod invariants;
 mod isolation;
@@ -68,7 +70,7 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 46] = [
+static SCENARIOS: [Entry; 47] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<predecessor::Predecessor>(),
@@ -99,6 +101,7 @@ static SCENARIOS: [Entry; 46] = [
     Entry::of::<shares::Shares>(),
     Entry::of::<schema_registry::Registry>(),
     Entry::of::<churn::Churn>(),
+    Entry::of::<floods::Floods>(),
     Entry::of::<store_move::StoreMove>(),
     Entry::of::<store_move::StoreMistakes>(),
     Entry::of::<controllers::Controllers>(),

@@ -1,9 +1,8 @@
 //! Topics, groups, producers and connections come and go, and the brokers' memory levels off.
 //!
-//! `scenario` states the rule, `application` is the load, and `heap` counts the memory.
+//! `scenario` states the rule, and `application` is the load.
 
 mod application;
-mod heap;
 mod scenario;
 
 pub use scenario::Churn;

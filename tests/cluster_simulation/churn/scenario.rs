@@ -14,12 +14,11 @@ use reactor::sim::ProcessId;
 use reactor::sim::seeds::Violation;
 
 use super::application::Application;
-use super::heap;
 use crate::cluster::Cluster;
 use crate::invariants::MEMORY_LEVELS_OFF;
 use crate::plan::{Plan, StoreKind};
 use crate::scenario::Scenario;
-use crate::steps;
+use crate::{heap, steps};
 
 const PROPERTIES: &[&str] = &[
     "group.consumer.min.session.timeout.ms=10000",
@@ -141,23 +140,6 @@ impl Waves {
             steps::step(cluster, Duration::from_secs(1))?;
         }
         steps::step(cluster, EXPIRY)?;
-        Ok(bytes_without_disks(cluster))
+        Ok(heap::bytes_without_disks(cluster))
     }
-}
-
-/// The simulated disks are on the same heap. A copy shows how much of it they take.
-fn bytes_without_disks(cluster: &Cluster) -> i64 {
-    let disks = cluster
-        .brokers
-        .iter()
-        .map(|broker| cluster.world.disk(broker.host));
-    let disk_bytes: i64 = disks
-        .map(|disk| {
-            disk.shrink_to_fit();
-            let before = heap::live_bytes();
-            let _copy = disk.fork();
-            heap::live_bytes() - before
-        })
-        .sum();
-    heap::live_bytes() - disk_bytes
 }
