@@ -12,6 +12,7 @@ pub use crate::device_queue::{OPERATION_BYTES, PIECE_BYTES};
 use crate::file::{File, OpenMode};
 pub use crate::file_error::FileError;
 use crate::file_error::of_sync;
+use crate::file_system_type::FileSystemType;
 pub use crate::filesystem::FileSystem;
 pub use crate::lock::{DirLock, has_writer, lock};
 pub use crate::overwrite::{DurableBy, Overwritable, overwritable};
@@ -258,8 +259,17 @@ pub fn space(path: &Path) -> io::Result<Space> {
 /// Whether two paths are known to be on different file systems.
 pub fn are_on_different_devices(one: &Path, other: &Path) -> bool {
     use std::os::unix::fs::MetadataExt;
+    #[cfg(feature = "simulation")]
+    if let Some(disk) = current_disk() {
+        return disk.are_on_different_disks(one, other);
+    }
+    matches!((fs::metadata(one), fs::metadata(other)), (Ok(one), Ok(other)) if one.dev() != other.dev())
+}
+
+/// Whether a path is known to be on tmpfs, whose files no fsync makes durable.
+pub fn is_in_memory(path: &Path) -> bool {
     !is_simulated()
-        && matches!((fs::metadata(one), fs::metadata(other)), (Ok(one), Ok(other)) if one.dev() != other.dev())
+        && fs::File::open(path).is_ok_and(|file| FileSystemType::of(&file) == FileSystemType::Tmpfs)
 }
 
 /// The file system of a path, as `df` shows it. Blocks that are reserved for root are neither used nor available.

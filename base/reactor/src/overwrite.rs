@@ -34,9 +34,10 @@ pub struct Overwritable {
 pub fn overwritable(path: &Path, flushed: &Path) -> io::Result<Option<Overwritable>> {
     #[cfg(feature = "simulation")]
     if let Some(disk) = current_disk() {
+        let is_apart = disk.are_on_different_disks(path, flushed);
         return Ok(disk.overwritable(path)?.map(|(bytes, durable_by)| Overwritable {
             bytes,
-            durable_by,
+            durable_by: if is_apart { DurableBy::OwnSync } else { durable_by },
             _open: None,
         }));
     }
@@ -56,7 +57,8 @@ pub fn overwritable(path: &Path, flushed: &Path) -> io::Result<Option<Overwritab
     // Not on XFS: `cp` may share the blocks with a copy at any time, and the next write then moves them.
     let is_flushed_along = file_system == FileSystemType::Ext4
         && sys::file::takes_direct_io(&file)
-        && fs::metadata(flushed)?.dev() == metadata.dev()
+        // An error of another disk must not look like a failure of this one.
+        && fs::metadata(flushed).is_ok_and(|flushed| flushed.dev() == metadata.dev())
         && lacks_fua(metadata.dev());
     Ok(Some(Overwritable {
         bytes,

@@ -64,6 +64,13 @@ impl SimDisk {
         sleep(Duration::from_nanos(latency_ns) + delay).await;
         let since_ns = self.machine().now_ns();
         self.complete(DeviceRequests { since_ns, count: 1 }).await;
+        self.wait_while_hung(Path::new(file)).await;
+    }
+
+    async fn wait_while_hung(&self, path: &Path) {
+        while self.machine().is_on_hung_disk(path) {
+            sleep(Duration::from_nanos(RECHECK_NS)).await;
+        }
     }
 
     /// Starts the job of a helper thread. If the device has a delay, this returns only when the job's requests are complete.
@@ -74,14 +81,24 @@ impl SimDisk {
         // A separate task runs the job even if the caller stops waiting.
         spawn(async move {
             sleep(Duration::from_nanos(latency_ns)).await;
+            let _of_other_tasks = disk.machine().take_hung_call();
             job();
+            let hung = disk.machine().take_hung_call();
             let requests = disk.machine().take_blocking_requests();
-            let _caller_may_be_gone = sender.send(requests);
+            let _caller_may_be_gone = sender.send((requests, hung));
         })
         .detach();
-        let has_delay = self.machine().device_delay_ns > 0;
-        if has_delay && let Ok(Some(requests)) = receiver.await {
-            self.complete(requests).await;
+        let may_wait = {
+            let machine = self.machine();
+            machine.device_delay_ns > 0 || machine.second_disk.is_some()
+        };
+        if may_wait && let Ok((requests, hung)) = receiver.await {
+            if let Some(requests) = requests {
+                self.complete(requests).await;
+            }
+            if let Some(dir) = hung {
+                self.wait_while_hung(&dir).await;
+            }
         }
     }
 

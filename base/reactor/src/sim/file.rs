@@ -1,6 +1,7 @@
 //! An open file of the simulated disk.
 
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -28,6 +29,7 @@ impl SimFile {
     pub(super) fn with<T>(&self, f: impl FnOnce(&mut Machine, &SimFile) -> io::Result<T>) -> io::Result<T> {
         let mut machine = self.disk.machine();
         machine.check_alive(self.boot)?;
+        machine.reach_disk_of(Path::new(&*self.name))?;
         f(&mut machine, self)
     }
 

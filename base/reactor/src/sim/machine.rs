@@ -8,6 +8,7 @@ use super::content::{Content, SurvivalOdds};
 use super::direct::InFlight;
 use super::directory::{Directory, NodeId};
 use super::overwrite::InPlace;
+use super::second_disk::SecondDisk;
 use super::trace::Trace;
 use crate::chance::Chance;
 
@@ -74,6 +75,7 @@ pub(super) struct Machine {
     pub(super) device_delay_ns: u64,
     /// See [`super::SimDisk::set_directory_delay`].
     pub(super) directory_delay: Option<(std::path::PathBuf, std::time::Duration)>,
+    pub(super) second_disk: Option<SecondDisk>,
     /// Blocking requests of the current poll whose delay has yet to pass.
     pub(super) blocking_request_count: u64,
     now_ns: u64,
@@ -110,6 +112,7 @@ impl Machine {
             latency: Latency::default(),
             device_delay_ns: 0,
             directory_delay: None,
+            second_disk: None,
             blocking_request_count: 0,
             now_ns: 0,
             wall_offset_ms: 0,

@@ -37,7 +37,7 @@
 //!
 //! **Faults**: failing reads, writes and syncs, each with a probability in [`Faults`]. Also a full disk
 //! ([`SimDisk::set_limit`], [`SimDisk::fill`]), bit rot ([`SimDisk::flip_bit`]), a slow disk ([`Latency`]), and a
-//! disk that hangs while its host runs ([`SimDisk::set_device_delay`]).
+//! disk that hangs while its host runs ([`SimDisk::set_device_delay`]). A [second disk](SimDisk::set_second_disk) can hang or fail alone.
 //!
 //! A halt happens between two operations. Only operations that change something or sync are counted. After the halt
 //! every operation fails without effect, no other task is polled, and all tasks are dropped.
@@ -55,6 +55,7 @@ mod namespace;
 mod net;
 mod overwrite;
 mod run;
+mod second_disk;
 pub mod seeds;
 #[cfg(test)]
 mod tests;
@@ -68,6 +69,7 @@ pub use driver::trace_line;
 pub use machine::Counts;
 pub use net::{HostId, LinkSpeed, NetConfig, NetCounts, ProcessId};
 pub use run::{Outcome, run};
+pub use second_disk::DiskState;
 pub use world::{Ended, Stuck, World, WorldConfig};
 
 pub(crate) use driver::{

@@ -226,7 +226,7 @@ impl SimDisk {
         let mut machine = self.machine();
         let boot = machine.boot;
         machine.check_alive(boot)?;
-        let result = f(&mut machine);
+        let result = machine.reach_disk_of(path).and_then(|()| f(&mut machine));
         machine.trace(operation, ROOT, [0; 2], || path.display().to_string(), &result);
         result
     }
