@@ -60,6 +60,10 @@ types::planted_bugs! {
         JournalLinkedLate,
         /// The link to a journal on another disk counts a checkpoint before the journal does.
         LinkAheadOfJournal,
+        /// When a journal fails on a disk of its own, the records that the segments lack are dropped.
+        FailedJournalNotRescued,
+        /// No checkpoint follows one whose progress waits for the journal's disk.
+        CheckpointWaitsForJournalDisk,
         /// The journal is voided before what was replayed is synced.
         ReplayNotSynced,
         /// The last stable offset is where the newest open transaction begins, not the oldest.
@@ -102,6 +106,8 @@ types::planted_bugs! {
         MissingJournalIgnored,
         /// A start replays an earlier copy of a journal that has its own disk.
         OutdatedJournalReplayed,
+        /// The logs of a failed journal are synced although an fsync of their own disk has failed.
+        RescuedAfterFailedSync,
         /// A replay relies on `syncfs` on a file system that ignores it.
         SyncfsTrusted,
         /// A start reads the producers from a snapshot behind what was synced before the journal's replay.

@@ -23,10 +23,13 @@ use super::ring_file::OF_EARLIER_RUN;
 use super::wakeup::Wakeup;
 use super::{erase, writer};
 use crate::log::disk_load::DiskLoad;
+use crate::planted::{self, Bug};
 
 /// How long a journal that closes waits for its last writes. On a full disk, they could wait for room for ever. Nobody
 /// waits for their records any more. A guess.
 const LAST_WRITES_MAX: Duration = Duration::from_secs(5);
+/// How long a journal that closes waits for the removal of its files from a disk of their own, which may hang. A guess.
+const REMOVAL_MAX: Duration = Duration::from_secs(10);
 
 /// The journal of a log directory. Shards use it through [`Journal::join`](super::Journal::join).
 pub struct Ring {
@@ -42,7 +45,11 @@ pub struct Ring {
     /// The disk of the journal's files.
     pub(super) device: Device,
     pub(super) external: Option<External>,
+    /// The journal's files are on another disk than the logs.
+    is_apart: bool,
     fault: OnceLock<JournalFault>,
+    /// The fault, or a later one, is not only the journal's.
+    has_directory_failed: AtomicBool,
     /// Further entries would soon have to wait for a checkpoint.
     is_nearly_full: AtomicBool,
     /// A copy of [`Frames::durable`], for readers without the lock.
@@ -112,7 +119,9 @@ impl Ring {
             file_system_for_rescues,
             device,
             external,
+            is_apart,
             fault: OnceLock::new(),
+            has_directory_failed: AtomicBool::new(false),
             is_nearly_full: AtomicBool::new(false),
             durable: OwnCacheLine::default(),
             rounds: Rounds::default(),
@@ -129,7 +138,7 @@ impl Ring {
         tasks.push(reactor::spawn(erase::run(self.clone())));
         let watched = tasks.into_iter().map(async |task| {
             if let Err(lost) = task.outcome().await {
-                self.fail("run journal", io::Error::other(lost.to_string()));
+                self.fail_with_directory("run journal", io::Error::other(lost.to_string()));
                 self.rounds.end(true);
             }
         });
@@ -197,6 +206,23 @@ impl Ring {
         waiters.into_iter().for_each(Waker::wake);
     }
 
+    /// Like [`Ring::fail`], if the disk of the logs has failed, or a panic has left their state unknown.
+    pub(crate) fn fail_with_directory(&self, operation: &'static str, error: io::Error) {
+        if !planted::is(Bug::RescuedAfterFailedSync) {
+            self.has_directory_failed.store(true, Ordering::Release);
+        }
+        self.fail(operation, error);
+    }
+
+    /// Whether logs that are offline may still write and sync their records. They may not after a failure of their own disk: an fsync
+    /// could succeed although the kernel has dropped the pages.
+    pub(crate) fn allows_rescue(&self) -> bool {
+        self.fault().is_none()
+            || self.is_apart
+                && !self.has_directory_failed.load(Ordering::Acquire)
+                && !planted::is(Bug::FailedJournalNotRescued)
+    }
+
     pub(super) fn fault(&self) -> Option<&JournalFault> {
         self.fault.get()
     }
@@ -224,6 +250,15 @@ impl Ring {
         if !is_synced {
             return Ok(()); // a log could not be synced: its entries stay here for the next start
         }
+        if !self.is_apart {
+            return self.invalidate().await;
+        }
+        let removed = reactor::timeout(REMOVAL_MAX, self.clone().invalidate()).await;
+        let timed_out = |_| JournalError::io(&self.layout.dir, "remove", io::ErrorKind::TimedOut.into());
+        removed.map_err(timed_out)?
+    }
+
+    async fn invalidate(self: Arc<Ring>) -> Result<(), JournalError> {
         // A file that is half made is removed now, and must not vanish between the listing and its opening.
         self.await_new_file().await;
         reactor::background(move || match &self.external {

@@ -1,11 +1,12 @@
-//! Rescues the records of a log that went offline although its disk works. The log can then be opened again.
+//! Rescues the records of a stranded log: one that went offline although its disk works. Otherwise, acknowledged records could be lost:
 //!
-//! Otherwise, acknowledged records could be lost: the journal has records that the segment lacks. The log goes offline,
-//! because a file beside the segment cannot be opened. The log is dropped, and the journal reuses its files.
+//! - The journal has records that the segment lacks. The log goes offline, because a file beside the segment cannot be opened. The log is
+//!   dropped, and the journal reuses its files.
+//! - The journal's own disk fails for good, and takes all logs offline. The process ends, and only its memory had their last records.
 //!
-//! So the journal keeps the records until a checkpoint has written them to the disk: into the segment or, if its file
-//! takes no writes, into a separate file ([`crate::journal::aside`]). The journal waits for neither: one log that
-//! cannot be written must not block the others.
+//! So the log keeps the records until they are on its disk: in the segment or, if its file takes no writes, in a separate file
+//! ([`crate::journal::aside`]). The journal waits for neither: one log that cannot be written must not block the others. A rescue
+//! acknowledges nothing and leaves the recovery point alone, so the next opening checks what it has written.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -103,13 +104,10 @@ impl State {
         fault.is_some_and(|fault| fault.scope == FaultScope::Log && !fault.is_gone())
     }
 
-    /// The log is offline because of a fault of its own, but its journal works.
+    /// The log is offline because of a fault of its own or of its journal, but its disk works.
     pub(crate) fn is_stranded(&self) -> bool {
-        self.is_offline_alone()
-            && self
-                .journal
-                .as_ref()
-                .is_some_and(|port| port.journal.journal_fault().is_none())
+        let port = self.journal.as_ref();
+        port.is_some_and(|port| port.journal.ring().allows_rescue()) && self.check_online().is_err()
     }
 
     /// Batches that the segment's file lacks, as journal entries.
@@ -132,9 +130,22 @@ impl State {
 }
 
 impl Inner {
+    /// Whether the log is stranded with records that its synced segments may lack.
+    pub(crate) fn needs_rescue(&self) -> bool {
+        let state = self.state.borrow();
+        state.is_stranded() && state.flush.oldest_sequence().is_some()
+    }
+
+    /// Keeps the log of a failed journal offline, also when it leaves that journal. No further sync begins.
+    pub(crate) fn note_journal_fault(&self) {
+        let mut state = self.state.borrow_mut();
+        state.fault = state.check_online().err();
+    }
+
     /// Writes the batches of a stranded log from memory to its file, as far as possible. Returns the remaining work.
     /// `None`: the log is not stranded, or is being synced.
     pub(crate) fn begin_rescue(&self) -> Option<Rescue> {
+        self.note_journal_fault();
         let mut state = self.state.borrow_mut();
         if !state.is_stranded() || state.flush.is_running() {
             return None;

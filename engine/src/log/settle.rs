@@ -197,7 +197,7 @@ impl State {
             let (file, journal) = (file.clone(), port.journal.clone());
             self.active.write_back = Some(reactor::spawn(async move {
                 if let Err(error) = file.write_back(from..to).await {
-                    journal.give_up("write back", error);
+                    journal.ring().fail_with_directory("write back", error);
                 }
             }));
         } else {

@@ -254,6 +254,13 @@ impl State {
     /// Takes the log offline, and the whole directory if the disk fails.
     pub(crate) fn fail(&mut self, operation: &'static str, error: io::Error) -> DiskFault {
         let fault = self.fault_of(operation, error);
+        // The other logs of the directory are on the same disk.
+        if fault.is_of_directory()
+            && let Some(port) = &self.journal
+        {
+            let error = io::Error::other(fault.source.to_string());
+            port.journal.ring().fail_with_directory(operation, error);
+        }
         self.take_offline(fault)
     }
 
@@ -265,10 +272,9 @@ impl State {
 
     /// Reports a failed call. The log goes offline only if the disk fails. Otherwise, the call has changed nothing.
     pub(crate) fn refuse(&mut self, operation: &'static str, error: io::Error) -> DiskFault {
-        let fault = self.fault_of(operation, error);
-        match fault.scope {
-            FaultScope::Directory => self.take_offline(fault),
-            FaultScope::Log => fault,
+        match is_disk_failure(&error) {
+            true => self.fail(operation, error),
+            false => self.fault_of(operation, error),
         }
     }
 
@@ -294,13 +300,6 @@ impl State {
             Some(known) if !is_worse(&known) => known,
             _ => new,
         };
-        // The other logs of the directory are on the same disk.
-        if fault.is_of_directory()
-            && let Some(port) = &self.journal
-        {
-            port.journal
-                .give_up(fault.operation, io::Error::other(fault.source.to_string()));
-        }
         self.fault = Some(fault.clone());
         fault
     }

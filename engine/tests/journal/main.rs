@@ -3,6 +3,7 @@
 mod alone;
 mod closing;
 mod deletion;
+mod failed_disk;
 mod full_disk;
 mod growth;
 mod handled;

@@ -2,7 +2,7 @@
 
 use engine::planted::{Bug, assert_fails_with};
 
-use super::{deletion, handled, interrupted, losses, own_disk, replay, reuse, shards};
+use super::{deletion, failed_disk, handled, interrupted, losses, own_disk, replay, reuse, shards};
 
 #[test]
 fn each_planted_bug_fails_its_schedule() {
@@ -31,6 +31,10 @@ fn each_planted_bug_fails_its_schedule() {
             Bug::MissingJournalIgnored | Bug::OutdatedJournalReplayed => (
                 own_disk::a_start_refuses_a_journal_that_is_not_the_last_one,
                 "acknowledged records are lost",
+            ),
+            Bug::RescuedAfterFailedSync => (
+                failed_disk::nothing_is_synced_again_after_a_failed_fsync_of_the_logs,
+                "a failed fsync is retried",
             ),
             Bug::JournalVoidedByName => (
                 interrupted::a_replay_cut_off_anywhere_brings_nothing_back_that_was_cut,

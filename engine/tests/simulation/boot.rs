@@ -15,6 +15,7 @@ use types::{LeaderEpoch, PartitionId, TopicIdPartition, TopicPartition};
 use uuid::Uuid;
 
 use crate::invariants::{self, LIVENESS, TYPED_ERRORS};
+use crate::journal_disk::{self, Outage};
 use crate::model::{Dump, LogModel};
 use crate::workload;
 use crate::world::World;
@@ -30,6 +31,8 @@ pub struct BootPlan {
     pub faults: Faults,
     pub faults_from_start: bool,
     pub fail_last_checkpoint: bool,
+    /// The journal has its own disk, which then hangs or fails.
+    pub journal_outage: Option<Outage>,
     pub steps: u32,
     pub stop_cleanly: bool,
     /// Every log must take an append.
@@ -42,6 +45,7 @@ impl BootPlan {
             faults: Faults::default(),
             faults_from_start: false,
             fail_last_checkpoint: false,
+            journal_outage: None,
             steps,
             stop_cleanly: true,
             must_live: true,
@@ -53,7 +57,7 @@ impl BootPlan {
 pub struct Boot {
     pub world: Rc<World>,
     pub logs: Vec<Option<Log>>,
-    shards: Vec<Journal>,
+    pub shards: Vec<Journal>,
     directory: RefCell<Option<DataDirectory>>,
     pub steps_left: Cell<u32>,
     /// The connection of the consumer that makes all reads.
@@ -223,9 +227,12 @@ async fn open_directory(world: &Rc<World>) -> Result<(DataDirectory, Vec<Journal
         directory.begin().map(|()| directory)
     };
     let directory = background(opened).await.map_err(|error| error.to_string())?;
-    let Some((config, cache_bytes)) = world.journal.clone() else {
+    let Some((mut config, cache_bytes)) = world.journal.clone() else {
         return Ok((directory, Vec::new(), Replayed::default()));
     };
+    if reactor::disk::are_on_different_devices(path, Path::new(JOURNAL_DISK)) {
+        config.external_dir = Some(JOURNAL_DISK.into());
+    }
     let owners: HashMap<PartitionId, Owner> = world
         .logs
         .iter()
@@ -371,6 +378,9 @@ pub async fn live(world: Rc<World>, plan: BootPlan) {
     boot.steps_left
         .set(plan.steps * if world.is_reusing { 3 } else { 1 });
     let boot = Rc::new(boot);
+    if let Some(outage) = plan.journal_outage {
+        return journal_disk::work_until(&boot, outage).await;
+    }
     workload::run(&boot).await;
     if plan.must_live {
         world.require(

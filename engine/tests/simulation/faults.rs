@@ -75,6 +75,7 @@ impl Mix {
             faults_from_start: chance.below(4) == 0,
             steps: if self.short_lives { 10 } else { 100 } + chance.below(60) as u32,
             fail_last_checkpoint: false,
+            journal_outage: None,
             stop_cleanly: chance.below(3) != 0,
             must_live: faults == Faults::default() && !self.full_disk,
         }

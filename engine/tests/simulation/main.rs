@@ -2,12 +2,13 @@
 //!
 //! In the order of reading: `seed` is one seed from beginning to end, `boot` one life of the process in it, `workload` what
 //! the process does, `transactional` its transactions, `model` what its logs must be and `transactions` what is decided in them,
-//! `invariants` and `isolation` what is checked, `faults` what goes wrong.
+//! `invariants` and `isolation` what is checked, `faults` and `journal_disk` what goes wrong.
 
 mod boot;
 mod faults;
 mod invariants;
 mod isolation;
+mod journal_disk;
 mod model;
 mod seed;
 mod transactional;

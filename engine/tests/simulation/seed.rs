@@ -1,17 +1,18 @@
 //! One seed from beginning to end: lives of the process, one after the other, on one disk.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use engine::log::Durability;
 use engine::thresholds::{self, Guarded};
 use reactor::sim::seeds::{NO_PANIC, Report, Violation};
-use reactor::sim::{Chance, Halt, HaltAfter, Outcome, SimConfig, run};
+use reactor::sim::{Chance, DiskState, Halt, HaltAfter, Outcome, SimConfig, run};
 
-use crate::boot::{self, BootPlan, DATA};
+use crate::boot::{self, BootPlan, DATA, JOURNAL_DISK};
 use crate::faults::{self, Mix};
 use crate::invariants::{IDEMPOTENT, LIVENESS};
+use crate::journal_disk::{self, Outage};
 use crate::model::LogModel;
 use crate::world::{Figures, World};
 
@@ -22,6 +23,8 @@ const PRODUCT_THRESHOLDS_EVERY: u64 = 9;
 const REUSE_EVERY: u64 = 7;
 /// One in this many seeds has a further life, whose only fault is a failed sync in its last checkpoint.
 const FAILED_CHECKPOINT_EVERY: u64 = 14;
+/// One in this many seeds has a further life, in which the journal's own disk hangs or fails.
+const JOURNAL_OUTAGE_EVERY: u64 = 5;
 
 /// Runs one seed, on a thread that has run no other.
 pub fn run_seed(seed: u64, trace: bool) -> Report<Figures> {
@@ -69,6 +72,7 @@ pub fn run_seed(seed: u64, trace: bool) -> Report<Figures> {
         world: world.clone(),
         mix,
         fails_checkpoint,
+        has_journal_outage: seed % JOURNAL_OUTAGE_EVERY == 1 && world.journal.is_some(),
         chance,
         trace,
         sync_errors: 0,
@@ -110,6 +114,7 @@ struct Lives {
     world: Rc<World>,
     mix: Mix,
     fails_checkpoint: bool,
+    has_journal_outage: bool,
     chance: Chance,
     trace: bool,
     /// Failed syncs so far.
@@ -148,11 +153,38 @@ impl Lives {
             };
             self.life(plan, None);
         }
+        if self.has_journal_outage && !self.world.is_violated() {
+            self.life_with_journal_outage();
+        }
         // faults are over: all must be well, twice, and once more behind a clean stop
         for _ in 0..2 {
             if !self.world.is_violated() {
                 self.life(BootPlan::healthy(20), None);
             }
+        }
+    }
+
+    /// A disk that returns has its records, whatever else goes wrong. If it is lost, the process must have saved them.
+    fn life_with_journal_outage(&mut self) {
+        let outage = Outage::of(&mut self.chance);
+        let (plan, halt) = match outage.is_for_good {
+            true => (BootPlan::healthy(100), None),
+            false => (self.mix.boot(&mut self.chance), self.mix.halt(&mut self.chance)),
+        };
+        let plan = BootPlan {
+            journal_outage: Some(outage),
+            ..plan
+        };
+        let disk = self.world.disk.clone();
+        disk.set_second_disk(Path::new(JOURNAL_DISK), DiskState::Works);
+        self.life(plan, halt);
+        disk.remove_second_disk();
+        let figures = *self.world.figures.borrow();
+        // A start that flipped bits have prevented has saved nothing.
+        if outage.is_for_good && figures.failed_journal_disks + figures.hung_journal_disks > 0 {
+            self.world.count(|figures| figures.lost_journals += 1);
+            let replaced = run(&disk, self.config(None), async { journal_disk::replace() });
+            assert!(matches!(replaced, Ok(Outcome::Done(Ok(())))), "a new disk");
         }
     }
 
@@ -168,7 +200,10 @@ impl Lives {
 
     /// Whether it ended by a power cut.
     fn life(&mut self, plan: BootPlan, halt: Option<HaltAfter>) -> bool {
-        let config = self.config(halt);
+        let mut config = self.config(halt);
+        if plan.journal_outage.is_some() {
+            config.polls_max *= 20; // checkpoints go on while the stop waits for a hung disk
+        }
         self.world.disk.note(&format!("{plan:?} {halt:?}"));
         self.world.is_running.set(true);
         let outcome = run(&self.world.disk, config, boot::live(self.world.clone(), plan));

@@ -94,6 +94,9 @@ figures! {
     receipts,
     shared_journals,
     external_journals,
+    failed_journal_disks,
+    hung_journal_disks,
+    lost_journals,
 }
 
 impl World {

@@ -24,6 +24,7 @@ use reactor::oneshot;
 use types::TopicIdPartition;
 
 use super::Shard;
+use super::log_directory::ShardDirectory;
 use super::router::serve_mailbox;
 use super::{ConnectClients, ShardPorts, image_changes, maintenance};
 
@@ -223,11 +224,10 @@ async fn close_logs(shard: Rc<Shard>) -> Vec<Unclean> {
         .await;
     let mut unclean: Vec<Unclean> = failed.into_iter().flatten().map(with_journal).collect();
     unclean.extend(shard.partitions.unclean_directories());
-    for directory in shard.directories() {
-        if !directory.close().await {
-            unclean.push(with_journal(directory.index()));
-        }
-    }
+    // Together, because each journal waits some seconds for a disk that hangs.
+    let leave = async |directory: &ShardDirectory| (!directory.close().await).then_some(directory.index());
+    let failed = reactor::join_all(shard.directories().iter().map(leave)).await;
+    unclean.extend(failed.into_iter().flatten().map(with_journal));
     unclean.sort_unstable();
     unclean.dedup();
     unclean

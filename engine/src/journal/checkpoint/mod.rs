@@ -8,9 +8,11 @@
 //! disk, a shard syncs a few logs at a time, and takes turns with other background work. Its portions grow as far as they must to keep
 //! pace with the journal (`pace`). If nobody produces, or each fsync costs a round trip to the disk, the shards hand their remaining logs
 //! to the ring's task. That task syncs them at once: with one `syncfs` if they are many. `rounds` has the state that these tasks share.
+//! `rescue` saves the records of logs that are offline.
 
 mod pace;
 mod part;
+mod rescue;
 mod round;
 mod rounds;
 

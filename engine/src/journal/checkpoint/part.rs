@@ -8,13 +8,12 @@ use std::time::Duration;
 use reactor::disk::{OPERATION_BYTES, PIECE_BYTES};
 
 use super::pace::Pace;
+use super::rescue::{rescue, rescue_after_failure};
 use super::round::on_helper;
 use super::rounds::Round;
 use crate::journal::member::Member;
-use crate::journal::ring::Ring;
 use crate::log::flush::{self, Flush, FlushError};
 use crate::log::handle::Inner as LogInner;
-use crate::log::set_aside::rescue_all;
 use crate::planted::{self, Bug};
 use crate::thresholds::{self, Guarded};
 
@@ -25,7 +24,7 @@ const SYNCED_AT_ONCE: usize = 4;
 /// A sync that takes longer probably waits for room. The checkpoint must go on, because other logs may free some.
 const SYNC_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// Runs until the shard leaves the journal, or the journal fails.
+/// Runs until the shard leaves the journal, or the journal has failed and the shard's records are saved.
 pub(in crate::journal) async fn run(member: Rc<Member>) {
     let own = member.clone();
     let parts = reactor::spawn(async move {
@@ -40,12 +39,15 @@ pub(in crate::journal) async fn run(member: Rc<Member>) {
     if let Err(lost) = parts.outcome().await {
         member
             .ring
-            .fail("run checkpoint", std::io::Error::other(lost.to_string()));
+            .fail_with_directory("run checkpoint", std::io::Error::other(lost.to_string()));
     }
     member.ring.rounds.retire(&member.seat);
     // The task that writes the tails ends, too.
     member.unwritten.notify_one();
     member.pressure.notify_one();
+    if member.ring.fault().is_some() {
+        rescue_after_failure(&member).await;
+    }
 }
 
 async fn take_part(member: &Member, round: Round) {
@@ -152,7 +154,7 @@ async fn sync_in_portions(pace: &Pace<'_>, rest: &mut Iter<'_, Rc<LogInner>>, be
             }
             Err(error) => {
                 // The file does not matter: the whole directory has failed.
-                ring.fail(error.operation, error.to_io());
+                ring.fail_with_directory(error.operation, error.to_io());
                 return begun.finish(usize::MAX, Err(Arc::new(error))).await;
             }
         }
@@ -168,28 +170,6 @@ async fn sync_in_turns(logs: &[Rc<LogInner>], count_at_once: usize) {
         for sync in syncs {
             is_waiting = is_waiting && reactor::timeout(SYNC_WAIT_MAX, sync).await.is_ok();
         }
-    }
-}
-
-/// Saves the records of logs that went offline alone to the disk, so that the ring does not wait for them.
-async fn rescue(ring: &Ring, logs: &[Rc<LogInner>]) {
-    let begun = logs.iter().filter_map(|log| Some((log, log.begin_rescue()?)));
-    let (stranded, mut rescues): (Vec<_>, Vec<_>) = begun.unzip();
-    if stranded.is_empty() {
-        return;
-    }
-    let file_system = ring.file_system_for_rescues.clone();
-    let (rescues, result) = reactor::background_low_priority(move || {
-        let result = rescue_all(&mut rescues, &file_system);
-        (rescues, result)
-    })
-    .await;
-    let is_synced = result.is_ok();
-    if let Err(error) = result {
-        ring.fail("bring records of a failed log to the disk", error);
-    }
-    for (log, rescue) in stranded.into_iter().zip(rescues) {
-        log.finish_rescue(rescue, is_synced);
     }
 }
 

@@ -4,8 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use reactor::Task;
+
 use super::pace::{LOGS_PER_PORTION, Pace, bytes_until_next};
 use super::rounds::{HandedIn, Round, Step};
+use crate::journal::error::JournalError;
 use crate::journal::ring::Ring;
 use crate::log::flush::{self, Flush, FlushError};
 use crate::planted::{self, Bug};
@@ -14,10 +17,13 @@ use crate::thresholds;
 const LOGS_PER_PORTION_SIMULATED: u64 = 2;
 /// The pause after a checkpoint that has left the ring full, for example because a log was running its own sync.
 const AGAIN_WHILE_FULL: Duration = Duration::from_millis(200);
+/// How long a checkpoint waits for the journal's disk to note its progress. If that disk hangs, the next checkpoints must still bring
+/// the acknowledged records to the segments. A guess.
+const PROGRESS_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Runs until the journal is closed or fails.
 pub(in crate::journal) async fn run(ring: Arc<Ring>) {
-    let mut noted_count = 0;
+    let (mut noted_count, mut noting) = (0, None);
     loop {
         if !ring.frames().is_checkpoint_due(&ring.config) && !ring.has_ended() {
             let pause = match ring.frames().is_full {
@@ -33,8 +39,16 @@ pub(in crate::journal) async fn run(ring: Arc<Ring>) {
         }
         once(&ring).await;
         let write_count = ring.frames().write_count;
-        if std::mem::replace(&mut noted_count, write_count) != write_count {
-            note_progress(&ring).await;
+        if ring.external.is_some()
+            && noted_count != write_count
+            && noting.as_ref().is_none_or(Task::is_finished)
+        {
+            noted_count = write_count;
+            let task = noting.insert(reactor::spawn(note_progress(ring.clone())));
+            match planted::is(Bug::CheckpointWaitsForJournalDisk) {
+                true => task.await,
+                false => drop(reactor::timeout(PROGRESS_WAIT_MAX, task).await),
+            }
         }
         ring.rounds.end(false);
     }
@@ -75,7 +89,7 @@ async fn sync_parts(ring: &Ring, round: Round, mut parts: Vec<HandedIn>) {
     let result = sync_together(&pace, &mut flushes).await.map_err(Arc::new);
     if let Err(error) = &result {
         // The file does not matter: the whole directory has failed.
-        ring.fail(error.operation, error.to_io());
+        ring.fail_with_directory(error.operation, error.to_io());
     }
     for (part, count) in parts.into_iter().zip(counts) {
         let own = flushes.drain(..count).collect();
@@ -150,14 +164,22 @@ fn release(ring: &Ring, oldest: u64, has_logs: bool) {
 }
 
 /// Lets the next start recognise an earlier copy of a journal that has its own disk.
-async fn note_progress(ring: &Arc<Ring>) {
-    if ring.external.is_none() || ring.has_ended() {
+async fn note_progress(ring: Arc<Ring>) {
+    if ring.has_ended() {
         return;
     }
-    let own = ring.clone();
-    let noted = reactor::background(move || own.external.iter().try_for_each(|external| external.advance()));
-    match noted.await {
-        Err(error) if error.is_of_disk() => ring.fail("note the journal's progress", error.to_io()),
-        Ok(()) | Err(_) => {} // the earlier note still holds
+    let (own, operation) = (ring.clone(), "note the journal's progress");
+    // Not on the few threads that sync the segments: the journals of all log directories may hang at once.
+    let noted =
+        reactor::background_disk(move || own.external.iter().try_for_each(|external| external.advance()));
+    // After any other error, the earlier note still holds.
+    let Some(error) = noted.await.err().filter(JournalError::is_of_disk) else {
+        return;
+    };
+    match &error {
+        JournalError::Io { path, .. } if path.starts_with(&ring.layout.dir) => {
+            ring.fail(operation, error.to_io());
+        }
+        _ => ring.fail_with_directory(operation, error.to_io()),
     }
 }
