@@ -20,6 +20,7 @@ sys.path.extend(str(Path(__file__).resolve().parents[1] / folder) for folder in 
 
 import drills
 import history
+import journal_disk
 import large_packets
 import rounds
 from cluster import Cluster
@@ -127,6 +128,7 @@ def run(t):
             raise Skip("Kafka leaves a sick broker its partitions")
         return
     large_packets.run(t)
+    journal_disk.run(t)
     for store in os.environ.get("RINGLOG_TEST_STORE", "quorum,etcd").split(","):
         stalls = defaultdict(dict)
         with ExitStack() as cleanup:

@@ -49,7 +49,7 @@ pub fn control(life: &Life, out: &mut Snapshot) {
     }
     out.gauge(
         "disk_probe_seconds",
-        "Duration of a small fsync in the slowest log directory, in steps of 0.1 s. Only measured in a cluster.",
+        "Duration of a small fsync on the slowest disk of log.dirs and ringlog.journal.dir, in steps of 0.1 s. Only measured in a cluster.",
         &[],
         health.disks().wait.as_secs_f64(),
     );

@@ -94,22 +94,26 @@ fn directories(dirs: &LogDirs, out: &mut Snapshot) {
         &[],
         dirs.offline_count() as f64,
     );
-    for (_, dir) in dirs.iter() {
-        let Some(space) = dir.space() else { continue };
-        let path = dir.path().display().to_string();
+    for disk in dirs.disks() {
+        let Some(space) = disk.space() else { continue };
+        let path = disk.path().display().to_string();
         let label = [("directory", path.as_str())];
         out.gauge(
             "log_directory_total_bytes",
-            "Size of a log directory's file system.",
+            "Size of the file system of a log directory, or of ringlog.journal.dir.",
             &label,
             space.total as f64,
         );
         out.gauge(
             "log_directory_free_bytes",
-            "Space that the broker can still use on a log directory's file system.",
+            "Space that the broker can still use on the file system of a log directory, or of ringlog.journal.dir.",
             &label,
             space.free as f64,
         );
+    }
+    for (_, dir) in dirs.online() {
+        let path = dir.path().display().to_string();
+        let label = [("directory", path.as_str())];
         out.gauge(
             "log_directory_reusable_bytes",
             "Blocks of deleted segments that wait to be written over. They come back when the disk fills.",

@@ -1,10 +1,11 @@
-//! Measures the log directories of a cluster's broker for its health reports, and disconnects its clients while it is out of service.
+//! Measures the disks of a cluster's broker for its health reports, and disconnects its clients while it is out of service.
 //!
-//! Each directory gets a small write and an fsync every 0.4 s. Unlike the writes of producers, these are the same on all brokers, and
+//! Each disk gets a small write and an fsync every 0.4 s. Unlike the writes of producers, these are the same on all brokers, and
 //! they also reveal the hung disk of an idle broker or of a blocked shard.
 
 use std::cell::Cell;
 use std::io;
+use std::path::PathBuf;
 use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -14,11 +15,11 @@ use engine::log::is_disk_failure;
 use metadata::image::Impairment;
 use metadata::service::DiskHealth;
 use node::Node;
-use node::log_dirs::{DirIndex, LogDir};
+use node::log_dirs::LogDir;
+use node::machine::disks::Disk;
 use reactor::{File, OpenMode};
 use shard::{Router, Shard, ShardId};
 
-const PROBE_FILE: &str = "ringlog-probe";
 /// Less than a quarter of the shortest `ringlog.handover.timeout.ms`. So if all disks stall at once, no broker's wait stands out.
 const PROBE_EVERY: Duration = Duration::from_millis(400);
 /// Waits are counted in these steps, so that a suspension of the process does not count.
@@ -29,8 +30,8 @@ struct Disks {
     node: Arc<Node>,
     timeout: Duration,
     shard_count: usize,
-    /// For each directory, the longer one of its last and its running probe.
-    waits: Vec<Cell<Duration>>,
+    /// For each disk, its directory, and the longer one of its last and its running probe.
+    waits: Vec<(PathBuf, Cell<Duration>)>,
 }
 
 pub fn start(node: &Arc<Node>, main: &Rc<Router>) {
@@ -38,16 +39,18 @@ pub fn start(node: &Arc<Node>, main: &Rc<Router>) {
     if timeout.is_zero() {
         return;
     }
-    let disks = Rc::new(Disks {
+    let unmeasured = |disk: &Disk| (disk.path().to_owned(), Cell::default());
+    let disks = Disks {
         node: node.clone(),
         timeout,
         shard_count: main.shard_count(),
-        waits: vec![Cell::default(); node.log_dirs.count()],
-    });
+        waits: node.log_dirs.disks().map(unmeasured).collect(),
+    };
     disks.publish();
-    for (index, _) in node.log_dirs.online() {
-        reactor::spawn(disks.clone().measure(index)).detach();
-    }
+    reactor::spawn(async move {
+        reactor::join_all(disks.node.log_dirs.disks().map(|disk| disks.measure(disk))).await;
+    })
+    .detach();
     // One task for each shard, because a blocked one does not answer.
     for shard in (0..main.shard_count()).map(ShardId) {
         reactor::spawn(disconnect_clients(node.clone(), main.clone(), shard)).detach();
@@ -62,11 +65,16 @@ impl Disks {
         dir.space().is_some_and(|space| space.free < needed_bytes)
     }
 
-    async fn measure(self: Rc<Self>, index: DirIndex) {
-        let (dir, wait) = (self.node.log_dirs.get(index), &self.waits[index.index()]);
-        let mut file = None;
-        while dir.is_online() {
-            let (mut probing, mut waited) = (pin!(probe(dir, &mut file)), Duration::ZERO);
+    fn wait_of(&self, disk: &Disk) -> Option<&Cell<Duration>> {
+        let found = self.waits.iter().find(|(path, _)| path == disk.path());
+        found.map(|(_, wait)| wait)
+    }
+
+    async fn measure(&self, disk: &Disk) {
+        let Some(wait) = self.wait_of(disk) else { return };
+        let (dirs, mut file) = (&self.node.log_dirs, None);
+        while dirs.is_in_use(disk) {
+            let (mut probing, mut waited) = (pin!(probe(disk, &mut file)), Duration::ZERO);
             let result = loop {
                 if let Ok(result) = reactor::timeout(STEP, &mut probing).await {
                     break result;
@@ -76,10 +84,10 @@ impl Disks {
                 self.publish();
             };
             if let Some(error) = result.err().filter(is_disk_failure) {
-                dir.fail(&error);
+                dirs.fail_disk(disk, &error);
             }
             if waited >= self.timeout {
-                tracing::warn!(dir = %dir.path().display(), ms = waited.as_millis(), "an fsync was very slow");
+                tracing::warn!(dir = %disk.path().display(), ms = waited.as_millis(), "an fsync was very slow");
             }
             wait.set(waited);
             self.publish();
@@ -88,12 +96,11 @@ impl Disks {
     }
 
     fn publish(&self) {
-        let dirs = || self.node.log_dirs.online();
-        let slowest = dirs()
-            .map(|(index, dir)| (self.waits[index.index()].get(), dir.path()))
-            .max();
+        let dirs = &self.node.log_dirs;
+        let measured = |disk| Some((self.wait_of(disk)?.get(), disk.path()));
+        let slowest = dirs.disks().filter_map(measured).max();
         let wait = slowest.map_or(Duration::ZERO, |(wait, _)| wait);
-        let full = dirs().filter(|(_, dir)| self.lacks_room(dir));
+        let full = dirs.online().filter(|(_, dir)| self.lacks_room(dir));
         // Without a verdict, all disks may be equally slow. But the disk may also have blocked the control thread.
         let health = self.node.session.health();
         let has_verdict = health.impairment() == Some(Impairment::DiskStalled);
@@ -109,8 +116,8 @@ impl Disks {
 }
 
 /// The file stays open, so that no probe writes into the empty mount point of a disk that was unmounted.
-async fn probe(dir: &LogDir, file: &mut Option<File>) -> io::Result<()> {
-    let (path, open) = (dir.path().join(PROBE_FILE), file.clone());
+async fn probe(disk: &Disk, file: &mut Option<File>) -> io::Result<()> {
+    let (path, open) = (disk.probe_path(), file.clone());
     let written = reactor::background_disk(move || {
         let file = open.map_or_else(|| File::open(&path, OpenMode::Create), Ok)?;
         file.write_all_at(b"\n", 0).map(|()| file)

@@ -41,6 +41,7 @@ use node::machine::address::{self, ListenError, PREDECESSOR_TIMEOUT};
 use node::machine::backends::ShardBackends;
 use node::machine::cores::Cores;
 use node::machine::descriptors;
+use node::machine::disks::Disk;
 use node::machine::kernel;
 use node::machine::memory::CacheLimit;
 use node::machine::memory_plan::MemoryPlan;
@@ -320,6 +321,16 @@ async fn run_under<G>(
     };
     life.waits_for("the log directories");
     let directories = locked.complete(&started.image)?;
+    // A dedicated controller has no partitions, so it opens no journal.
+    if let Some(dir) = config
+        .journal
+        .dir
+        .as_deref()
+        .filter(|_| !config.is_dedicated_controller())
+    {
+        directories.set().add_journal_disk(dir);
+    }
+    directories.set().disks().for_each(Disk::warn_if_in_memory);
     let own = BrokerId(config.node_id);
     let registered = started.image.node(own).map(AsRef::as_ref);
     let returned = Incarnations::returned(&directories, registered);

@@ -1,22 +1,26 @@
 """Log directories on the volumes of containers: small ones, and file systems in user space (FUSE) as on macOS or Windows."""
 
 import contextlib
+import fcntl
 import os
 import shutil
+import struct
 
 from broker import RINGLOG, StartFailed
 from storage import SmallDisk, copy_image, kcat, produce
 from suite import TARGET, Skip, command, wait_until
-from wire import Wire, batch, record
+from wire import Closed, Wire, batch, record
 
 # From 64 files on, a checkpoint on a local disk uses syncfs.
 PARTITIONS = 70
 SETTINGS = {"ringlog.cores": "0", "num.partitions": "1"}
+# After this ioctl, each access to an ext4 fails with EIO.
+EXT4_IOC_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, struct.pack("I", 2)
 
 
 def run(t):
     cases = [power_cuts, names_that_differ_in_case, many_cores, own_journal_disk, read_only_journal, copied_journal]
-    for case in [*cases, below_a_read_only_image]:
+    for case in [*cases, failed_journal_disk, journal_in_memory, below_a_read_only_image]:
         with t.case(case.__doc__), contextlib.ExitStack() as stack:
             if TARGET == "kafka":
                 raise Skip("Kafka does not promise this")
@@ -161,6 +165,7 @@ def read_only_journal(broker, stack):
     rescued = mount(stack, broker.home / "rescued", "mount", "-o", "bind,ro", broker.home / "journals")
     broker.settings["ringlog.journal.dir"] = str(rescued)
     produce(broker.start(), "orders", 0, ["new"])
+    assert str(rescued) not in broker.http("/metrics")[1], "the log directory still depends on that disk"
     assert values(broker, "orders") == [*lines, "new"] and broker.stop() == 0
 
 
@@ -177,6 +182,37 @@ def copied_journal(broker, _stack):
         command([RINGLOG, "log", "verify", backup])
         command([RINGLOG, "log", "verify", backup / "data", backup / "journals"])
         assert broker.start().stop() == 0
+
+
+def failed_journal_disk(broker, stack):
+    """when the journal's disk fails for good, the broker saves the acknowledged records of 16 cores before it exits"""
+    journal = SmallDisk(broker.home, 400)
+    stack.callback(journal.remove)
+    broker.settings["ringlog.journal.dir"] = str(journal.mount / "ringlog")
+    broker.settings["ringlog.cores"] = f"{os.cpu_count()}-{os.cpu_count() + 15}"
+    records, descriptor = batch([record(b"x")]), os.open(journal.mount, os.O_RDONLY)
+    stack.callback(os.close, descriptor)
+    with Wire(broker.start().address) as wire:
+        assert wire.create_topic("spread", 16) == 0
+        for number in range(48):
+            wait_until(lambda number=number: wire.produce("spread", number % 16, records)[0] == 0, f"batch {number}")
+        fcntl.ioctl(descriptor, EXT4_IOC_SHUTDOWN, WITHOUT_FLUSH)
+        with contextlib.suppress(Closed, OSError):
+            assert wire.produce("spread", 0, records)[0] != 0
+    wait_until(lambda: not broker.alive, "the broker's exit")
+    journal.remove()
+    (broker.data_dir / "ringlog-journal/external/lost").touch()
+    assert len(values(broker.start(), "spread")) >= 48
+
+
+def journal_in_memory(broker, stack):
+    """a journal on tmpfs gets a warning, and the metrics have the size of its file system"""
+    journals = mount(stack, broker.home / "memory", "mount", "-t", "tmpfs", "-o", "size=256m", "none") / "ringlog"
+    broker.settings["ringlog.journal.dir"] = str(journals)
+    broker.start()
+    wait_until(lambda: f"a reboot loses acknowledged records dir={journals}" in broker.output(), "the warning")
+    size = f'ringlog_log_directory_total_bytes{{directory="{journals}"}} {256 << 20}'
+    wait_until(lambda: size in broker.http("/metrics")[1], "the size of the journal's disk")
 
 
 def below_a_read_only_image(broker, stack):

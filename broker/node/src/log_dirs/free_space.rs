@@ -1,5 +1,4 @@
-//! Watches the free space of the log directories, and whether the broker can continue without the offline
-//! ones.
+//! Watches the free space of the disks, and whether the broker can continue without the log directories that are offline.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,38 +8,36 @@ use engine::log::is_disk_failure;
 
 use super::error::DirectoryError;
 use super::set::{DirIndex, LogDirs};
+use crate::machine::disks::Disk;
 
 /// How often the main thread measures. The shards notice a full disk at once.
 const CHECK_EVERY: Duration = Duration::from_millis(200);
 
-/// A directory with more free space than this is measured only every tenth time. Producers cannot fill it in
-/// between.
-const PLENTY_ROUNDS: u32 = 10;
+/// A disk with more free space than this is measured less often. Producers cannot fill it in between.
 const PLENTY_BYTES: u64 = 8 << 30;
+const CHECK_PLENTY_EVERY: Duration = Duration::from_millis(2200);
 
 /// Measures the free space as long as the broker runs.
 pub async fn watch_free_space(dirs: Arc<LogDirs>, shard_count: usize) {
-    let mut rounds = vec![0u32; dirs.count()];
-    loop {
-        for ((_, dir), rounds) in dirs.online().zip(&mut rounds) {
-            if *rounds > 0 {
-                *rounds -= 1;
-                continue;
-            }
-            let path = dir.path().to_owned();
-            match reactor::background(move || reactor::disk::space(&path)).await {
-                Ok(space) => {
-                    dir.set_space(space, shard_count);
-                    if space.free > PLENTY_BYTES {
-                        *rounds = PLENTY_ROUNDS;
-                    }
-                }
-                Err(error) if is_unusable(&error) => dir.fail(&error),
-                // If the disk has a problem, the next write reports it.
-                Err(_) => {}
-            }
+    reactor::join_all(dirs.disks().map(|disk| watch(&dirs, disk, shard_count))).await;
+}
+
+/// Each disk has its own loop, because the measurement of one may hang.
+async fn watch(dirs: &LogDirs, disk: &Disk, shard_count: usize) {
+    while dirs.is_in_use(disk) {
+        let path = disk.path().to_owned();
+        match reactor::background(move || reactor::disk::space(&path)).await {
+            Ok(space) => dirs.set_space(disk, space, shard_count),
+            Err(error) if is_unusable(&error) => dirs.fail_disk(disk, &error),
+            // If the disk has a problem, the next write reports it.
+            Err(_) => {}
         }
-        reactor::sleep(CHECK_EVERY).await;
+        let has_plenty = disk.space().is_some_and(|space| space.free > PLENTY_BYTES);
+        let pause = match has_plenty {
+            true => CHECK_PLENTY_EVERY,
+            false => CHECK_EVERY,
+        };
+        reactor::sleep(pause).await;
     }
 }
 

@@ -14,6 +14,7 @@ use super::claims::Claims;
 use super::cordon::Cordon;
 use super::deletions::Deletions;
 use super::error::DirectoryError;
+use crate::machine::disks::Disk;
 
 /// A directory's position in `log.dirs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -31,7 +32,7 @@ impl DirIndex {
 /// One log directory. After any failure it stays offline, because more of it may be damaged.
 #[derive(Debug)]
 pub struct LogDir {
-    path: PathBuf,
+    disk: Disk,
     /// `None`: it failed before its id was read.
     id: Option<DirectoryId>,
     failure: OnceLock<String>,
@@ -39,9 +40,6 @@ pub struct LogDir {
     directory: Option<Arc<LogDirectory>>,
     /// Free space is too low for producers. Reads, deletions and the broker's own writes continue.
     is_full: AtomicBool,
-    /// Size of the file system as last measured. 0: not measured yet.
-    total_bytes: AtomicU64,
-    free_bytes: AtomicU64,
     claims: Claims,
     reusable_bytes: Arc<AtomicU64>,
     /// Partitions assigned to the directory, with or without files.
@@ -52,13 +50,11 @@ pub struct LogDir {
 impl LogDir {
     pub fn online(path: PathBuf, id: DirectoryId, directory: Option<LogDirectory>) -> LogDir {
         LogDir {
-            path,
+            disk: Disk::new(path),
             id: Some(id),
             failure: OnceLock::new(),
             directory: directory.map(Arc::new),
             is_full: AtomicBool::new(false),
-            total_bytes: AtomicU64::new(0),
-            free_bytes: AtomicU64::new(0),
             reusable_bytes: Arc::default(),
             claims: Claims::default(),
             partition_count: AtomicUsize::new(0),
@@ -68,13 +64,11 @@ impl LogDir {
 
     pub fn failed(path: PathBuf, why: String) -> LogDir {
         LogDir {
-            path,
+            disk: Disk::new(path),
             id: None,
             failure: OnceLock::from(why),
             directory: None,
             is_full: AtomicBool::new(false),
-            total_bytes: AtomicU64::new(0),
-            free_bytes: AtomicU64::new(0),
             reusable_bytes: Arc::default(),
             claims: Claims::default(),
             partition_count: AtomicUsize::new(0),
@@ -83,7 +77,7 @@ impl LogDir {
     }
 
     pub fn path(&self) -> &Path {
-        &self.path
+        self.disk.path()
     }
 
     pub fn id(&self) -> Option<DirectoryId> {
@@ -144,7 +138,7 @@ impl LogDir {
     /// Takes the directory offline. Only the first reason is kept.
     pub fn fail(&self, why: &dyn std::fmt::Display) {
         if self.failure.set(why.to_string()).is_ok() {
-            tracing::error!(dir = %self.path.display(), %why, "log directory failed: all its partitions are offline");
+            tracing::error!(dir = %self.path().display(), %why, "log directory failed: all its partitions are offline");
         }
     }
 
@@ -180,20 +174,17 @@ impl LogDir {
     /// Total and free bytes of the file system, a few seconds old at most. `None`: offline, or not measured
     /// yet.
     pub fn space(&self) -> Option<Space> {
-        let total = self.total_bytes.load(Ordering::Relaxed);
-        let free = self.free_bytes.load(Ordering::Relaxed);
-        (total > 0 && self.is_online()).then_some(Space { total, free })
+        self.disk.space().filter(|_| self.is_online())
     }
 
     /// Stores a measurement, and whether producers may write.
     pub fn set_space(&self, space: Space, shard_count: usize) {
         let free_bytes = space.free;
-        self.free_bytes.store(free_bytes, Ordering::Relaxed);
-        self.total_bytes.store(space.total, Ordering::Relaxed);
+        self.disk.set_space(space);
         self.claims.measured();
         let is_full = free_bytes < self.reserved_bytes(shard_count);
         if self.is_full.swap(is_full, Ordering::Relaxed) != is_full {
-            let dir = self.path.display();
+            let dir = self.path().display();
             match is_full {
                 true => tracing::warn!(%dir, free_bytes, "disk full: rejecting producers"),
                 false => tracing::info!(%dir, free_bytes, "disk has free space again: accepting producers"),
@@ -228,6 +219,7 @@ pub enum Assigned {
 #[derive(Debug)]
 pub struct LogDirs {
     dirs: Vec<LogDir>,
+    journal_disk: OnceLock<Disk>,
     checkpoints_done: Arc<AtomicU64>,
     is_short_of_descriptors: AtomicBool,
     pub(super) cordon: Cordon,
@@ -242,10 +234,57 @@ impl LogDirs {
         );
         LogDirs {
             dirs,
+            journal_disk: OnceLock::new(),
             checkpoints_done: Arc::default(),
             is_short_of_descriptors: AtomicBool::new(false),
             cordon: Cordon::default(),
             deletions: Deletions::default(),
+        }
+    }
+
+    /// From now on, every directory also depends on the disk of `ringlog.journal.dir`. A read-only one serves only the replay. Blocking.
+    pub fn add_journal_disk(&self, path: &Path) {
+        let disk = Disk::new(std::path::absolute(path).unwrap_or_else(|_| path.to_owned()));
+        if !disk.is_read_only() {
+            self.journal_disk.get_or_init(|| disk);
+        }
+    }
+
+    /// The disks that online directories depend on.
+    pub fn disks(&self) -> impl Iterator<Item = &Disk> {
+        let own = self.online().map(|(_, dir)| &dir.disk);
+        own.chain(self.journal_disk.get().filter(|disk| self.is_in_use(disk)))
+    }
+
+    /// The online directories that depend on a disk.
+    fn users_of<'d>(&'d self, disk: &'d Disk) -> impl Iterator<Item = &'d LogDir> {
+        let is_shared = self
+            .journal_disk
+            .get()
+            .is_some_and(|shared| std::ptr::eq(shared, disk));
+        let online = self.online().map(|(_, dir)| dir);
+        online.filter(move |dir| is_shared || std::ptr::eq(&dir.disk, disk))
+    }
+
+    pub fn is_in_use(&self, disk: &Disk) -> bool {
+        self.users_of(disk).next().is_some()
+    }
+
+    /// Takes the directories offline that depend on a disk.
+    pub fn fail_disk(&self, disk: &Disk, error: &std::io::Error) {
+        for dir in self.users_of(disk) {
+            match dir.path() == disk.path() {
+                true => dir.fail(error),
+                false => dir.fail(&format_args!("{}: {error}", disk.path().display())),
+            }
+        }
+    }
+
+    /// Stores a measurement. A full disk of the journals stops no producer: they continue in the files that they have.
+    pub(super) fn set_space(&self, disk: &Disk, space: Space, shard_count: usize) {
+        match self.by_path(disk.path()) {
+            Some(index) => self.get(index).set_space(space, shard_count),
+            None => disk.set_space(space),
         }
     }
 
@@ -290,7 +329,7 @@ impl LogDirs {
 
     pub fn by_path(&self, path: &Path) -> Option<DirIndex> {
         self.iter()
-            .find(|(_, dir)| dir.path == path)
+            .find(|(_, dir)| dir.path() == path)
             .map(|(index, _)| index)
     }
 
@@ -341,6 +380,34 @@ mod tests {
         assert!(!dir.is_full());
         dir.fail(&"input/output error");
         assert_eq!(dir.space(), None);
+    }
+
+    /// Breaks in production: nobody watches the journal's disk, or the failure of one log directory takes the others offline.
+    #[test]
+    fn every_directory_depends_on_its_own_disk_and_on_that_of_the_journals() {
+        let online = |path: &str, number| LogDir::online(path.into(), id(number), None);
+        let dirs = LogDirs::new(vec![online("/a", 1000), online("/b", 1001), online("/c", 1002)]);
+        dirs.journal_disk.get_or_init(|| Disk::new("/journals".into()));
+        let disks: Vec<&Disk> = dirs.disks().collect();
+        let paths = || Vec::from_iter(dirs.disks().filter_map(|disk| disk.path().to_str()));
+        let (full, error) = (
+            Space {
+                total: 1 << 30,
+                free: 0,
+            },
+            std::io::Error::other("EIO"),
+        );
+
+        dirs.set_space(disks[3], full, 1);
+        assert_eq!(disks[3].space(), Some(full));
+        assert!(dirs.iter().all(|(_, dir)| !dir.is_full()));
+
+        dirs.fail_disk(disks[0], &error);
+        assert_eq!(paths(), ["/b", "/c", "/journals"]);
+
+        dirs.fail_disk(disks[3], &error);
+        assert_eq!(dirs.get(DirIndex(2)).failure(), Some("/journals: EIO"));
+        assert!(paths().is_empty());
     }
 
     /// Breaks in production: followers use the last byte of a disk between two measurements, or never continue.

@@ -23,9 +23,9 @@ struct State {
 
 #[derive(Clone, Debug, Default)]
 pub struct DiskHealth {
-    /// The duration of an fsync in the slowest log directory.
+    /// The duration of an fsync on the slowest disk.
     pub wait: Duration,
-    /// The path of that directory, if the wait exceeds `ringlog.handover.timeout.ms`.
+    /// The directory on that disk, if the wait exceeds `ringlog.handover.timeout.ms`.
     pub stalled: Option<String>,
     /// The wait is so long that clients should not wait for its end.
     pub is_hung: bool,

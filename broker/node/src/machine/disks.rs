@@ -1,0 +1,63 @@
+//! A disk that acknowledged records depend on: that of a log directory, or that of `ringlog.journal.dir`.
+
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use reactor::disk::Space;
+use reactor::{File, OpenMode};
+
+const PROBE_FILE: &str = "ringlog-probe";
+
+#[derive(Debug)]
+pub struct Disk {
+    /// The broker's directory on it.
+    path: PathBuf,
+    /// Size of the file system as last measured. 0: not measured yet.
+    total_bytes: AtomicU64,
+    free_bytes: AtomicU64,
+}
+
+impl Disk {
+    pub(crate) fn new(path: PathBuf) -> Disk {
+        Disk {
+            path,
+            total_bytes: AtomicU64::new(0),
+            free_bytes: AtomicU64::new(0),
+        }
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Total and free bytes of the file system, a few seconds old at most. `None`: not measured yet.
+    pub fn space(&self) -> Option<Space> {
+        let total = self.total_bytes.load(Ordering::Relaxed);
+        let free = self.free_bytes.load(Ordering::Relaxed);
+        (total > 0).then_some(Space { total, free })
+    }
+
+    pub(crate) fn set_space(&self, space: Space) {
+        self.free_bytes.store(space.free, Ordering::Relaxed);
+        self.total_bytes.store(space.total, Ordering::Relaxed);
+    }
+
+    /// The file whose fsyncs measure the disk.
+    pub fn probe_path(&self) -> PathBuf {
+        self.path.join(PROBE_FILE)
+    }
+
+    /// Blocking.
+    pub(crate) fn is_read_only(&self) -> bool {
+        let path = self.probe_path();
+        let probed = File::open(&path, OpenMode::Create).and_then(|_| reactor::disk::remove_file(&path));
+        probed.is_err_and(|error| error.kind() == std::io::ErrorKind::ReadOnlyFilesystem)
+    }
+
+    /// Warns if an fsync makes nothing durable here. Blocking.
+    pub fn warn_if_in_memory(&self) {
+        if reactor::disk::is_in_memory(&self.path) {
+            tracing::warn!(dir = %self.path.display(), "this directory is on tmpfs: a reboot loses acknowledged records");
+        }
+    }
+}
