@@ -176,6 +176,10 @@ impl Pool {
         if let Err(error) = sys::thread::unpin() {
             tracing::warn!(%error, "cannot unpin a helper thread");
         }
+        // With the short slice of a journal's thread, it would take the core from a shard whenever it wakes.
+        if self.class != Class::OfLowered {
+            let _forbidden_by_seccomp = sys::thread::reset_slice();
+        }
         let lowered = match self.class {
             Class::Ordinary | Class::Foreign | Class::Lookup | Class::Disk | Class::Removal => Ok(()),
             Class::LowPriority | Class::OfLowered => sys::thread::set_nice(LOW_PRIORITY_NICE),
@@ -309,9 +313,9 @@ mod tests {
     use super::*;
 
     /// A pool of its own, because other tests may have started the threads of the common ones.
-    fn upkeep_pool() -> &'static Pool {
+    fn own_pool(class: Class) -> &'static Pool {
         Box::leak(Box::new(Pool {
-            class: Class::Upkeep,
+            class,
             state: Mutex::default(),
             work: Condvar::new(),
         }))
@@ -324,7 +328,7 @@ mod tests {
         let _closed = GATE.lock().unwrap();
         for (shard_count, thread_count) in [(4, 1), (40, 10)] {
             scale_upkeep(shard_count);
-            let pool = upkeep_pool();
+            let pool = own_pool(Class::Upkeep);
             for _ in 0..shard_count {
                 assert!(pool.submit(Box::new(|| drop(GATE.lock()))).is_ok());
             }
@@ -336,7 +340,7 @@ mod tests {
     #[test]
     fn helpers_do_not_inherit_the_core_of_a_shard() {
         let all = sys::thread::allowed();
-        let pool = upkeep_pool();
+        let pool = own_pool(Class::Upkeep);
         let (sender, found) = std::sync::mpsc::channel();
         let core = all[0];
         let shard = std::thread::spawn(move || {
@@ -346,5 +350,19 @@ mod tests {
         });
         shard.join().unwrap();
         assert_eq!(found.recv().unwrap(), all);
+    }
+
+    /// Breaks in production: the helpers that a journal's thread starts interrupt the shards, and do so for all later jobs.
+    #[test]
+    fn helpers_do_not_inherit_the_time_slice_of_a_journal() {
+        for class in [Class::Ordinary, Class::LowPriority, Class::Disk] {
+            let (sender, found) = std::sync::mpsc::channel();
+            std::thread::spawn(move || {
+                sys::thread::set_shortest_slice().unwrap();
+                let job = Box::new(move || sender.send(sys::thread::slice()).unwrap());
+                assert!(own_pool(class).submit(job).is_ok());
+            });
+            assert_eq!(found.recv().unwrap(), sys::thread::slice());
+        }
     }
 }

@@ -82,9 +82,19 @@ pub(crate) fn set_nice_and_slice(nice: i32, slice: Duration) -> io::Result<()> {
 
 /// Asks for the shortest time slice, and keeps the priority. A thread that wakes takes the core at once from one with a longer slice.
 pub(crate) fn set_shortest_slice() -> io::Result<()> {
+    set_slice(Duration::from_micros(100))
+}
+
+/// Gives up the time slice that the calling thread has inherited from the one that started it.
+pub(crate) fn reset_slice() -> io::Result<()> {
+    set_slice(Duration::ZERO)
+}
+
+/// Zero stands for the kernel's default.
+fn set_slice(slice: Duration) -> io::Result<()> {
     // SAFETY: no pointers. 0 names the calling thread, so the call cannot fail.
     let nice = unsafe { libc::getpriority(libc::PRIO_PROCESS, 0) };
-    set_scheduling(None, nice, Duration::from_micros(100))
+    set_scheduling(None, nice, slice)
 }
 
 /// Without a policy, the thread keeps its own. The released seccomp profiles have no call that reads it.
@@ -104,6 +114,21 @@ fn set_scheduling(policy: Option<i32>, nice: i32, slice: Duration) -> io::Result
         }
     }
     Ok(())
+}
+
+/// The time slice of the calling thread. Zero before Linux 6.12.
+#[cfg(test)]
+pub(crate) fn slice() -> Duration {
+    // SAFETY: sched_attr is plain numbers, for which zero is valid. The kernel writes at most its size, and 0 names the calling thread.
+    unsafe {
+        let (mut attributes, size): (libc::sched_attr, _) =
+            (std::mem::zeroed(), size_of::<libc::sched_attr>());
+        assert_eq!(
+            libc::syscall(libc::SYS_sched_getattr, 0, &raw mut attributes, size, 0),
+            0
+        );
+        Duration::from_nanos(attributes.sched_runtime)
+    }
 }
 
 /// The sectors that the calling thread has requested from disks. Stays 0 on a kernel that does not count them.
