@@ -209,10 +209,9 @@ impl Files {
     /// Number of the file to create if the ring needs one soon and may grow. The caller creates the file and passes it
     /// to [`Files::made`].
     pub(super) fn wants_file(&mut self) -> Option<u32> {
-        let room = || self.free.iter().map(RingFile::room).sum::<u64>() + self.current.room();
         let is_used = self.current.position() > self.current.bytes / USED_PART_MIN;
         // A large frame may not fit although the file is less than half full.
-        let is_near_end = self.is_waiting() || is_used && room() < self.layout.file_bytes / 2;
+        let is_near_end = self.is_waiting() || is_used && self.ready_bytes() < self.layout.file_bytes / 2;
         if !is_near_end || self.is_making || self.has_all_files() {
             return None;
         }
@@ -222,9 +221,27 @@ impl Files {
     }
 
     fn has_all_files(&self) -> bool {
+        self.file_count() >= self.files_max
+    }
+
+    fn file_count(&self) -> usize {
         // The small first file does not count: in a ring of two, no checkpoint would end before that file is full.
         let all = self.full.iter().chain(&self.free).chain([&self.current]);
-        all.filter(|file| file.bytes == self.layout.file_bytes).count() >= self.files_max
+        all.filter(|file| file.bytes == self.layout.file_bytes).count()
+    }
+
+    /// Bytes that fit into the ring without a checkpoint, with the files that it may still get.
+    pub(super) fn room_bytes(&self) -> u64 {
+        let missing_count = if self.cannot_grow {
+            0
+        } else {
+            self.files_max.saturating_sub(self.file_count())
+        };
+        self.ready_bytes() + missing_count as u64 * self.layout.file_bytes
+    }
+
+    fn ready_bytes(&self) -> u64 {
+        self.free.iter().map(RingFile::room).sum::<u64>() + self.current.room()
     }
 
     /// Whether less than half a file would be left after `backlog_bytes`, and only a checkpoint can free more.

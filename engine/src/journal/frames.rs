@@ -7,17 +7,19 @@
 //! - `replay_from` <= the sequence of the oldest entry that a segment may lack.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::Waker;
 use std::time::Duration;
 
-use reactor::{AlignedBuf, DirectFile, Instant, now};
+use reactor::{DirectFile, Instant, now};
 
+use super::checkpoint::Brake;
 use super::config::JournalConfig;
 use super::erase;
 use super::files::Files;
 use super::format::{BLOCK_BYTES, EntryHeader, FRAME_HEADER_BYTES, frame_bytes};
-use super::group::Group;
+use super::outbox::{Body, OpenSequence, Outbox, Parcel};
 use crate::planted::{self, Bug};
 
 /// A concurrent write costs another flush, which pays off only from this size. A smaller group waits for the first
@@ -28,29 +30,31 @@ const CONCURRENT_BYTES_MIN: usize = 32 << 10;
 const WRITES_IN_COMPANY: u8 = 8;
 /// Appends within this time are probably the partitions of one request, and no company. A guess.
 const SAME_REQUEST: Duration = Duration::from_micros(100);
-/// Buffers of written frames that wait for the next groups. The pool of the writer's thread would never return them to a shard.
-const SPARE_BUFFERS_MAX: usize = 16;
+/// Bytes that a shard adds to a group without the lock. With more, a concurrent write would begin late, because nobody knows of them.
+const ALLOWANCE_BYTES: usize = CONCURRENT_BYTES_MIN / 2;
 
 pub(super) struct Frames {
     pub(super) files: Files,
-    /// Groups to write, oldest first. The last one still takes entries. Bounded by the requests in flight.
-    groups: VecDeque<Group>,
+    /// Groups to write, oldest first. The last one still takes entries. Bounded by [`super::admission`].
+    groups: VecDeque<Waiting>,
+    open: OpenSequence,
+    outboxes: Vec<Arc<Outbox>>,
     in_flight: VecDeque<InFlight>,
     /// The emptied list of the last durable group, for the next one.
     spare_wakers: Vec<Waker>,
-    spare_buffers: Vec<AlignedBuf>,
     /// One entry for each writer task: its waker while it waits for a group.
     idle_writers: Vec<Option<Waker>>,
     /// A writer was woken, and has not looked for a group yet.
     is_writer_called: bool,
     /// A writer waits for the end of a [`Next::Pause`].
     is_paused: bool,
+    pub(super) brake: Brake,
+    /// A writer waits for the brake.
+    pub(super) is_braked: bool,
     /// A writer has found no room, and none has been freed since. Woken in vain, it would request one checkpoint after the other.
     pub(super) is_full: bool,
     /// When the last write started.
     last_write: Instant,
-    /// When the first entry of the oldest waiting group was added.
-    first_append: Instant,
     /// Counts down with each write from the last append that came while another one was waiting.
     writes_in_company: u8,
     /// Sequence of the first group in `groups`.
@@ -79,6 +83,18 @@ pub(super) struct Frames {
     pub(super) write_count: u64,
     /// Bytes written, padding included.
     pub(super) written_bytes: u64,
+    pub(super) lock_count: u64,
+}
+
+/// A group whose write has not begun. Its entries are in the outboxes until the writer closes it.
+struct Waiting {
+    opened: Instant,
+    /// Includes the frame's header, but not the unreported bytes of the outboxes.
+    bytes: usize,
+    bytes_max: usize,
+    parcels: Vec<Parcel>,
+    /// Tasks that wait until the group is durable.
+    wakers: Vec<Waker>,
 }
 
 struct InFlight {
@@ -88,9 +104,11 @@ struct InFlight {
     wakers: Vec<Waker>,
 }
 
-/// A group that is ready to be sealed and written.
+/// A group that is ready to be copied, sealed and written.
 pub(super) struct Write {
-    pub(super) group: Group,
+    pub(super) parcels: Vec<Parcel>,
+    pub(super) bytes: usize,
+    pub(super) opened: Instant,
     pub(super) sequence: u64,
     pub(super) replay_from: u64,
     pub(super) durable: u64,
@@ -117,15 +135,17 @@ impl Frames {
         Frames {
             files,
             groups: VecDeque::new(),
+            open: OpenSequence::default(),
+            outboxes: Vec::new(),
             in_flight: VecDeque::new(),
             spare_wakers: Vec::new(),
-            spare_buffers: Vec::new(),
             idle_writers: vec![None; writer_count],
             is_writer_called: false,
             is_paused: false,
+            brake: Brake::default(),
+            is_braked: false,
             is_full: false,
             last_write: Instant::default(),
-            first_append: Instant::default(),
             writes_in_company: 0,
             next_sequence: 1,
             durable: 0,
@@ -143,30 +163,61 @@ impl Frames {
             is_closing: false,
             write_count: 0,
             written_bytes: 0,
+            lock_count: 0,
         }
     }
 
-    /// Adds an entry to the group that is being filled. Returns the group's sequence.
-    pub(super) fn push(&mut self, header: &EntryHeader, body: &[u8], config: &JournalConfig) -> u64 {
-        let is_waiting = || now().saturating_since(self.first_append) > SAME_REQUEST;
-        if !self.in_flight.is_empty() || !self.groups.is_empty() && is_waiting() {
+    /// Gives another shard its outbox.
+    pub(super) fn add_outbox(&mut self, config: &JournalConfig) -> Arc<Outbox> {
+        // A full group and all allowances must fit into a file.
+        let spare_bytes = (self.files.frame_bytes_max() as usize).saturating_sub(config.group_bytes_max);
+        let allowance_bytes = match self.outboxes.len() < config.shard_count {
+            true => ALLOWANCE_BYTES.min(spare_bytes / config.shard_count),
+            false => 0,
+        };
+        let outbox = Arc::new(Outbox::new(self.open.clone(), allowance_bytes));
+        self.outboxes.push(outbox.clone());
+        outbox
+    }
+
+    /// Adds a shard's entry to the group that is being filled. Returns the group's sequence.
+    pub(super) fn push(
+        &mut self,
+        outbox: &Outbox,
+        header: &EntryHeader,
+        body: Body<'_>,
+        config: &JournalConfig,
+    ) -> u64 {
+        let has_waited = |oldest: &Waiting| now().saturating_since(oldest.opened) > SAME_REQUEST;
+        if !self.in_flight.is_empty() || self.groups.front().is_some_and(has_waited) {
             self.writes_in_company = WRITES_IN_COMPANY;
         }
-        if !self.groups.back().is_some_and(|group| group.has_room(body.len())) {
-            self.open_usual_group(body.len(), config);
-        }
-        if let Some(group) = self.groups.back_mut() {
-            let before = group.len();
-            group.push(header, body);
-            self.backlog_bytes += (group.len() - before) as u64;
-        }
-        self.sequence_to_come()
+        outbox.push_reserved(header, body, self.sequence_to_come(), |unreported_bytes| {
+            let mut bytes = unreported_bytes + body.entry_bytes();
+            if self
+                .groups
+                .back()
+                .is_none_or(|group| group.bytes + bytes > group.bytes_max)
+            {
+                self.open_group(config.group_bytes_max);
+                bytes = body.entry_bytes();
+            }
+            let (sequence, newest) = (self.sequence_to_come(), self.groups.len() - 1);
+            let group = &mut self.groups[newest];
+            group.bytes += bytes;
+            self.backlog_bytes += bytes as u64;
+            let is_usual = group.bytes_max == config.group_bytes_max && group.bytes <= group.bytes_max;
+            // An entry within an allowance cannot tell that it has company, so that must be known for the next writes.
+            let is_open = is_usual && self.writes_in_company > WRITES_IN_COMPANY / 2;
+            self.open.set(is_open.then_some(sequence));
+            sequence
+        })
     }
 
     /// Makes sure that another frame is written, even without entries. Returns the sequence of the newest frame.
     pub(super) fn push_nothing(&mut self, config: &JournalConfig) -> u64 {
         if self.groups.is_empty() {
-            self.open_usual_group(0, config);
+            self.open_group(config.group_bytes_max);
         }
         self.sequence_to_come()
     }
@@ -178,20 +229,15 @@ impl Frames {
         }
     }
 
-    /// Takes a spare buffer if an entry of `body_bytes` fits. Each new buffer would become one more spare after its write.
-    fn open_usual_group(&mut self, body_bytes: usize, config: &JournalConfig) {
-        let spare = self.spare_buffers.pop().map(Group::in_buffer);
-        let spare = spare.filter(|group| group.has_room(body_bytes));
-        self.open_group(spare.unwrap_or_else(|| Group::new(config.group_bytes_max, body_bytes)));
-    }
-
-    fn open_group(&mut self, mut group: Group) {
-        std::mem::swap(&mut group.wakers, &mut self.spare_wakers);
-        if self.groups.is_empty() {
-            self.first_append = now();
-        }
-        self.backlog_bytes += group.len() as u64;
-        self.groups.push_back(group);
+    fn open_group(&mut self, bytes_max: usize) {
+        self.backlog_bytes += FRAME_HEADER_BYTES as u64;
+        self.groups.push_back(Waiting {
+            opened: now(),
+            bytes: FRAME_HEADER_BYTES,
+            bytes_max,
+            parcels: Vec::new(),
+            wakers: std::mem::take(&mut self.spare_wakers),
+        });
     }
 
     /// The lowest sequence that a later entry can get. It may join the group that is being filled.
@@ -200,7 +246,7 @@ impl Frames {
     }
 
     fn is_worth_a_concurrent_write(&self) -> bool {
-        let is_large = |group: &Group| group.len() >= CONCURRENT_BYTES_MIN;
+        let is_large = |group: &Waiting| group.bytes >= CONCURRENT_BYTES_MIN;
         self.groups.len() > 1 || self.groups.front().is_some_and(is_large)
     }
 
@@ -220,6 +266,7 @@ impl Frames {
         let is_due = !self.is_writer_called
             && self.may_write()
             && !self.is_full
+            && !self.is_braked
             && (!self.is_paused || self.is_worth_a_concurrent_write());
         if !is_due {
             return None;
@@ -231,9 +278,10 @@ impl Frames {
 
     /// The next step of the writer with this index. If it must wait, [`Frames::writer_to_call`] will return `waker`.
     pub(super) fn next_write(&mut self, writer: usize, waker: &Waker, config: &JournalConfig) -> Next {
+        self.is_braked = false;
         let next = self.take_next(config);
         self.is_writer_called = false;
-        self.is_paused = matches!(next, Next::Pause(_));
+        self.is_paused = matches!(next, Next::Pause(_)) && !self.is_braked;
         self.is_full = matches!(next, Next::Full);
         let is_idle = matches!(next, Next::Wait | Next::Pause(_) | Next::Full);
         self.idle_writers[writer] = is_idle.then(|| waker.clone());
@@ -241,9 +289,9 @@ impl Frames {
     }
 
     fn take_next(&mut self, config: &JournalConfig) -> Next {
-        let Some(group) = self.groups.front() else {
+        if self.groups.is_empty() {
             return if self.is_closing { Next::End } else { Next::Wait };
-        };
+        }
         if !self.may_write() {
             return Next::Wait;
         }
@@ -254,7 +302,11 @@ impl Frames {
         if waited < interval && expects_more && !self.is_worth_a_concurrent_write() {
             return Next::Pause(interval - waited);
         }
-        let bytes = frame_bytes((group.len() - FRAME_HEADER_BYTES) as u64);
+        if let Some(pause) = self.brake.pause(now, || self.files.room_bytes()) {
+            self.is_braked = true;
+            return Next::Pause(pause);
+        }
+        let bytes = frame_bytes((self.close_oldest() - FRAME_HEADER_BYTES) as u64);
         let sequence = self.next_sequence;
         if self.is_stuck()
             && let Some(write) = self.rewind_stuck()
@@ -264,32 +316,52 @@ impl Frames {
         let Some((file, position)) = self.files.place(bytes, sequence) else {
             return Next::Full;
         };
-        let Some(mut group) = self.groups.pop_front() else {
+        let Some(group) = self.groups.pop_front() else {
             return Next::Wait;
         };
         self.last_write = now;
         self.writes_in_company = self.writes_in_company.saturating_sub(1);
         self.next_sequence += 1;
-        if !group.is_empty() {
+        self.brake.note_write(now, sequence, bytes);
+        if !group.parcels.is_empty() {
             self.last_filled = sequence;
         }
         self.in_flight.push_back(InFlight {
             is_done: false,
             replay_from: self.replay_from,
-            bytes: group.len() as u64,
-            wakers: std::mem::take(&mut group.wakers),
+            bytes: group.bytes as u64,
+            wakers: group.wakers,
         });
         self.bytes_since_checkpoint += bytes;
         self.write_count += 1;
         self.written_bytes += bytes;
         Next::Write(Write {
-            group,
+            parcels: group.parcels,
+            bytes: group.bytes,
+            opened: group.opened,
             sequence,
             replay_from: self.replay_from,
             durable: self.durable,
             file,
             position,
         })
+    }
+
+    /// Moves the entries of the oldest group out of the outboxes, and returns its size.
+    fn close_oldest(&mut self) -> usize {
+        if self.groups.len() == 1 {
+            self.open.set(None);
+        }
+        let group = &mut self.groups[0];
+        for outbox in &self.outboxes {
+            if let Some(parcel) = outbox.take(self.next_sequence) {
+                group.bytes += parcel.unreported_bytes;
+                self.backlog_bytes += parcel.unreported_bytes as u64;
+                group.parcels.push(parcel);
+                group.wakers.extend(outbox.relay.get().cloned());
+            }
+        }
+        group.bytes
     }
 
     /// Handles the successful end of a write. Adds the wakers of the groups that are durable now to `ready`, which must be empty.
@@ -312,13 +384,6 @@ impl Frames {
         }
     }
 
-    pub(super) fn keep_buffer(&mut self, buffer: AlignedBuf, config: &JournalConfig) {
-        let is_usual = buffer.capacity() == config.group_bytes_max.next_multiple_of(BLOCK_BYTES);
-        if is_usual && self.spare_buffers.len() < SPARE_BUFFERS_MAX {
-            self.spare_buffers.push(buffer);
-        }
-    }
-
     /// The wakers of all idle writers.
     pub(super) fn take_writers(&mut self) -> Vec<Waker> {
         self.idle_writers.iter_mut().filter_map(Option::take).collect()
@@ -328,7 +393,15 @@ impl Frames {
     pub(super) fn take_waiters(&mut self) -> Vec<Waker> {
         let waiting = self.groups.iter_mut().map(|group| &mut group.wakers);
         let in_flight = self.in_flight.iter_mut().map(|write| &mut write.wakers);
-        waiting.chain(in_flight).flat_map(std::mem::take).collect()
+        let relays = self
+            .outboxes
+            .iter()
+            .filter_map(|outbox| outbox.relay.get().cloned());
+        waiting
+            .chain(in_flight)
+            .flat_map(std::mem::take)
+            .chain(relays)
+            .collect()
     }
 
     /// Whether all appends are durable, and no zeros are being written.
@@ -349,10 +422,11 @@ impl Frames {
         assert!(self.may_rewind());
         self.replay_from = self.next_sequence;
         self.files.release(self.replay_from);
+        self.brake.release(self.replay_from);
         self.files.rewind();
         if !planted::is(Bug::RewoundWithLargeFrame) {
             self.written_alone = self.next_sequence;
-            self.open_group(Group::new(0, 0));
+            self.open_group(FRAME_HEADER_BYTES);
         }
     }
 
@@ -377,7 +451,9 @@ impl Frames {
         self.write_count += 1;
         self.written_bytes += BLOCK_BYTES as u64;
         Some(Write {
-            group: Group::new(0, 0),
+            parcels: Vec::new(),
+            bytes: FRAME_HEADER_BYTES,
+            opened: now(),
             sequence,
             replay_from: sequence,
             durable: sequence - 1,

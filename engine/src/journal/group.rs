@@ -1,7 +1,5 @@
 //! A group: the appends that one write makes durable.
 
-use std::task::Waker;
-
 use reactor::AlignedBuf;
 use uuid::Uuid;
 
@@ -10,34 +8,20 @@ use super::format::{
     entry_bytes, write_entry_header,
 };
 
-/// A frame that is being filled. The only copy of the bytes is made here: O_DIRECT needs them at multiples of 4096, and
-/// the bytes in a produce request are not aligned.
+/// A frame that is being filled. The bytes are copied because O_DIRECT needs them at multiples of 4096, and those of a produce request
+/// are not aligned.
 pub(super) struct Group {
     buf: AlignedBuf,
     entry_count: u32,
-    /// Tasks that wait until the group is durable.
-    pub(super) wakers: Vec<Waker>,
 }
 
 impl Group {
     /// An empty group with room for `bytes_max`, and for at least one entry of `body_bytes`.
     pub(super) fn new(bytes_max: usize, body_bytes: usize) -> Group {
         let needed = FRAME_HEADER_BYTES + entry_bytes(body_bytes);
-        Group::in_buffer(AlignedBuf::with_capacity(bytes_max.max(needed)))
-    }
-
-    pub(super) fn in_buffer(mut buf: AlignedBuf) -> Group {
-        buf.clear();
+        let mut buf = AlignedBuf::with_capacity(bytes_max.max(needed));
         buf.extend_from_slice(&[0; FRAME_HEADER_BYTES]);
-        Group {
-            buf,
-            entry_count: 0,
-            wakers: Vec::new(),
-        }
-    }
-
-    pub(super) fn len(&self) -> usize {
-        self.buf.len()
+        Group { buf, entry_count: 0 }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -58,11 +42,15 @@ impl Group {
         self.entry_count += 1;
     }
 
+    /// Adds encoded entries, or a part of them.
+    pub(super) fn extend(&mut self, bytes: &[u8], entry_count: u32) {
+        self.buf.extend_from_slice(bytes);
+        self.entry_count += entry_count;
+    }
+
     /// Completes the frame. The returned buffer is ready to be written. All frames up to `durable` are on stable storage.
     pub(super) fn seal(self, journal_id: Uuid, sequence: u64, replay_from: u64, durable: u64) -> AlignedBuf {
-        let Group {
-            mut buf, entry_count, ..
-        } = self;
+        let Group { mut buf, entry_count } = self;
         let header = FrameHeader {
             journal_id,
             sequence,

@@ -50,10 +50,10 @@ async fn grow(ring: Arc<Ring>, number: u32) {
 
 async fn make_file(ring: &Ring, number: u32) -> Result<RingFile, JournalError> {
     let (own, layout, bytes) = (ring.layout.clone(), ring.layout.clone(), ring.layout.file_bytes);
-    let file = reactor::background(move || own.begin_file(number)).await?;
+    let file = reactor::background_disk(move || own.begin_file(number)).await?;
     let filled = fill(ring, &file, bytes).await;
     let filled = filled.map(|()| RingFile::new(file, bytes));
-    reactor::background(move || layout.end_file(number, filled)).await
+    reactor::background_disk(move || layout.end_file(number, filled)).await
 }
 
 async fn fill(ring: &Ring, file: &DirectFile, file_bytes: u64) -> io::Result<()> {

@@ -8,12 +8,15 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use bytes::Bytes;
 use reactor::sync::Notify;
 
+use super::checkpoint::Waited;
 use super::config::JournalConfig;
 use super::error::{JournalError, JournalFault};
 use super::format::{EntryHeader, EntryKind, FRAME_HEADER_BYTES, entry_bytes, frame_bytes};
 use super::member::Member;
+use super::outbox::Body;
 use super::ring::Ring;
 use super::{checkpoint, settle};
 use crate::log::RecordCache;
@@ -39,7 +42,7 @@ const ROLL_EVERY: Duration = Duration::from_millis(3);
 /// - close the logs before the handle. The last shard closes the journal. A closed journal is invalid, so the next start replays nothing.
 #[derive(Clone)]
 pub struct Journal {
-    member: Rc<Member>,
+    pub(super) member: Rc<Member>,
 }
 
 impl std::fmt::Debug for Journal {
@@ -61,6 +64,8 @@ pub struct JournalMetrics {
     /// Checkpoints of the whole journal.
     pub checkpoints: u64,
     pub unwritten_bytes: u64,
+    /// Acquisitions of the lock that all shards and the writer share.
+    pub locks: u64,
 }
 
 impl Journal {
@@ -86,7 +91,12 @@ impl Journal {
 
     /// Adds an entry to the next write. Returns the sequence of this write, for [`Journal::durable`].
     pub(crate) fn push(&self, header: &EntryHeader, body: &[u8]) -> u64 {
-        self.member.push(header, body)
+        self.member.push(header, Body::Borrowed(body))
+    }
+
+    /// Like [`Journal::push`], but leaves the copy of a large batch to the writer.
+    pub(crate) fn push_batch(&self, header: &EntryHeader, batch: &Bytes) -> u64 {
+        self.member.push(header, Body::Shared(batch))
     }
 
     /// Like [`Journal::push`], for a receipt that covers `bytes` of a segment.
@@ -127,8 +137,8 @@ impl Journal {
     /// their own segments meanwhile.
     pub(crate) fn is_held_up(&self) -> bool {
         let ring = self.ring();
-        ring.is_nearly_full()
-            && ring.rounds.waits_for_others(&self.member.seat)
+        let waits = || ring.rounds.waits_for_others(&self.member.seat);
+        (ring.is_nearly_full() && waits().is_some() || ring.is_slowed_down() && waits() == Some(Waited::Long))
             && !planted::is(Bug::BlockedShardFillsJournal)
     }
 
@@ -296,6 +306,7 @@ impl Journal {
             metrics.checkpoints = ring.rounds.ended_count();
             let frames = ring.frames();
             (metrics.writes, metrics.bytes) = (frames.write_count, frames.written_bytes);
+            metrics.locks = frames.lock_count;
         }
         metrics
     }

@@ -1,6 +1,6 @@
 //! A shard's part in a ring: its logs that wait for a checkpoint or a write, and its commits that wait for frames.
 
-use std::cell::{Cell, OnceCell, RefCell};
+use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::rc::{Rc, Weak};
@@ -13,6 +13,7 @@ use reactor::{Instant, Task};
 use super::checkpoint::Seat;
 use super::error::JournalFault;
 use super::format::{EntryHeader, EntryKind};
+use super::outbox::{Body, Outbox};
 use super::ring::Ring;
 use crate::log::RecordCache;
 use crate::log::handle::Inner as LogInner;
@@ -44,14 +45,12 @@ pub(crate) struct Member {
     pub(super) syncs_changed: Notify,
     /// Commits, each with the sequence that it waits for.
     waiting: RefCell<Vec<(u64, Waker)>>,
-    /// Wakes the task that wakes the commits. So a frame costs the writer one wake-up for each shard, however many commits it has.
-    relay: OnceCell<Waker>,
-    /// The newest frame with an entry of this shard.
-    last_sequence: Cell<u64>,
+    outbox: Arc<Outbox>,
 }
 
 impl Member {
     pub(super) fn new(ring: Arc<Ring>, seat: Seat, cache: RecordCache) -> Rc<Member> {
+        let outbox = ring.frames().add_outbox(&ring.config);
         let member = Rc::new(Member {
             ring,
             seat,
@@ -70,15 +69,14 @@ impl Member {
             pressure: Notify::new(),
             syncs_changed: Notify::new(),
             waiting: RefCell::default(),
-            relay: OnceCell::new(),
-            last_sequence: Cell::default(),
+            outbox,
         });
         let weak = Rc::downgrade(&member);
         reactor::spawn_now(Box::pin(poll_fn(move |cx| {
             let Some(member) = weak.upgrade() else {
                 return Poll::Ready(());
             };
-            member.relay.get_or_init(|| cx.waker().clone());
+            member.outbox.relay.get_or_init(|| cx.waker().clone());
             member.wake_commits();
             Poll::Pending
         })));
@@ -86,15 +84,16 @@ impl Member {
     }
 
     /// Adds an entry to the group that is being filled. Returns the group's sequence.
-    pub(super) fn push(&self, header: &EntryHeader, body: &[u8]) -> u64 {
-        let mut frames = self.ring.frames();
-        let sequence = frames.push(header, body, &self.ring.config);
-        if self.last_sequence.replace(sequence) != sequence
-            && let Some(relay) = self.relay.get()
-        {
-            frames.await_newest(relay);
-        }
-        self.ring.publish(frames);
+    pub(super) fn push(&self, header: &EntryHeader, body: Body<'_>) -> u64 {
+        let sequence = self
+            .outbox
+            .push_within_allowance(header, body)
+            .unwrap_or_else(|| {
+                let mut frames = self.ring.frames();
+                let sequence = frames.push(&self.outbox, header, body, &self.ring.config);
+                self.ring.publish(frames);
+                sequence
+            });
         self.entry_count
             .set(self.entry_count.get() + u64::from(header.kind != EntryKind::Receipt));
         sequence
@@ -148,6 +147,6 @@ impl Drop for Member {
     fn drop(&mut self) {
         // A shard that ends without closing must not hold up the checkpoints of the others.
         self.ring.rounds.retire(&self.seat);
-        self.relay.take().into_iter().for_each(Waker::wake);
+        self.outbox.relay.get().into_iter().for_each(Waker::wake_by_ref);
     }
 }

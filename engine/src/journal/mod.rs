@@ -1,7 +1,7 @@
 //! The journal of a log directory: one synced write for the appends of all its partitions, on all shards. Their segments are synced later.
 //!
-//! Read [`Journal`] first: it is a shard's handle, and `member` is its state. The [`Ring`] is the part that all shards share: `frames` and
-//! `writer` are its group commit. `settle` writes the segments, and `checkpoint` syncs them and frees journal files. `aside` saves records
+//! Read [`Journal`] first: it is a shard's handle, and `member` is its state. The [`Ring`] is the part that all shards share: `outbox`,
+//! `frames` and `writer` are its group commit. `settle` writes the segments, and `checkpoint` syncs them and frees journal files. `aside` saves records
 //! whose segment cannot be written. [`replay()`] is the start after a crash. [`format`](mod@format) shows the layout of the
 //! files, and [`scan`] finds the frames of a file.
 //!
@@ -37,6 +37,7 @@ mod member;
 mod moved;
 mod origin;
 mod orphan;
+mod outbox;
 mod owner;
 mod replay;
 mod ring;

@@ -1,7 +1,7 @@
 //! The journal of a log directory as all shards share it: its files, its group commit, its checkpoints and the load of its disk.
 //!
-//! A shard takes the lock of the frames once for each batch, to copy the batch. The ring's tasks write the frames, and wake each shard
-//! once for each frame that has its entries. Nothing here waits for a shard, except the end of a checkpoint.
+//! A shard takes the lock of the frames only to open a group or to reserve room in it (`outbox`). The ring's tasks write the frames, and
+//! wake each shard once for each frame that has its entries. Nothing here waits for a shard, except the end of a checkpoint.
 
 use std::io;
 use std::path::Path;
@@ -52,6 +52,8 @@ pub struct Ring {
     has_directory_failed: AtomicBool,
     /// Further entries would soon have to wait for a checkpoint.
     is_nearly_full: AtomicBool,
+    /// A copy of [`Brake::has_delayed`](checkpoint::Brake::has_delayed).
+    is_slowed_down: AtomicBool,
     /// A copy of [`Frames::durable`], for readers without the lock.
     durable: OwnCacheLine<AtomicU64>,
     pub(super) load: OwnCacheLine<DiskLoad>,
@@ -123,6 +125,7 @@ impl Ring {
             fault: OnceLock::new(),
             has_directory_failed: AtomicBool::new(false),
             is_nearly_full: AtomicBool::new(false),
+            is_slowed_down: AtomicBool::new(false),
             durable: OwnCacheLine::default(),
             rounds: Rounds::default(),
             erase: Wakeup::default(),
@@ -147,7 +150,9 @@ impl Ring {
     }
 
     pub(super) fn frames(&self) -> MutexGuard<'_, Frames> {
-        lock(&self.frames.0)
+        let mut frames = lock(&self.frames.0);
+        frames.lock_count += 1;
+        frames
     }
 
     /// Ends a change of the frames: publishes it, releases the lock, and wakes a writer if one can start.
@@ -156,6 +161,10 @@ impl Ring {
         let is_nearly_full = frames.files.is_nearly_full(frames.backlog_bytes);
         if self.is_nearly_full() != is_nearly_full {
             self.is_nearly_full.store(is_nearly_full, Ordering::Relaxed);
+        }
+        if self.is_slowed_down() != frames.brake.has_delayed() {
+            self.is_slowed_down
+                .store(frames.brake.has_delayed(), Ordering::Relaxed);
         }
         let writer = frames.writer_to_call();
         drop(frames);
@@ -170,6 +179,10 @@ impl Ring {
 
     pub(super) fn is_nearly_full(&self) -> bool {
         self.is_nearly_full.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn is_slowed_down(&self) -> bool {
+        self.is_slowed_down.load(Ordering::Relaxed)
     }
 
     /// This sequence and all earlier ones are on stable storage.

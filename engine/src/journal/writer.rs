@@ -6,9 +6,8 @@ use std::sync::Arc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
-use reactor::AlignedBuf;
-
 use super::frames::{Next, Write};
+use super::group::Group;
 use super::growth;
 use super::ring::Ring;
 use crate::log::fault::is_shortage;
@@ -23,15 +22,17 @@ pub(super) async fn run(ring: Arc<Ring>, index: usize) {
     loop {
         match next_step(&ring, index, &waker) {
             Next::Write(write) => {
-                let sequence = write.sequence;
+                let (sequence, bytes, opened) = (write.sequence, write.bytes, write.opened);
                 match write_frame(&ring, write).await {
-                    (_, Err(error)) if !planted::is(Bug::JournalErrorIgnored) => {
+                    Err(error) if !planted::is(Bug::JournalErrorIgnored) => {
                         ring.fail("write journal", error);
                     }
-                    (buffer, _) => written(&ring, sequence, buffer, &mut ready),
+                    Ok(()) | Err(_) => {
+                        written(&ring, sequence, &mut ready);
+                    }
                 }
             }
-            Next::Rewind(write) => match write_frame(&ring, write).await.1 {
+            Next::Rewind(write) => match write_frame(&ring, write).await {
                 Ok(()) => ring.frames().rewound(),
                 Err(error) => ring.fail("write journal", error),
             },
@@ -79,15 +80,23 @@ async fn woken() {
 
 /// A write may fail for lack of memory or disk space; file systems that copy on write need space for any block. Such a write is
 /// retried: it left nothing valid, and its records were not acknowledged.
-async fn write_frame(ring: &Ring, write: Write) -> (AlignedBuf, io::Result<()>) {
-    let journal_id = ring.layout.journal_id;
-    let mut buffer = write
-        .group
-        .seal(journal_id, write.sequence, write.replay_from, write.durable);
+async fn write_frame(ring: &Ring, write: Write) -> io::Result<()> {
+    // Buffers of one size are reused by the pool.
+    let mut group = Group::new(write.bytes.max(ring.config.group_bytes_max), 0);
+    write
+        .parcels
+        .into_iter()
+        .for_each(|parcel| parcel.copy_to(&mut group));
+    let mut buffer = group.seal(
+        ring.layout.journal_id,
+        write.sequence,
+        write.replay_from,
+        write.durable,
+    );
     loop {
         let (back, result) = write.file.write_synced(buffer, write.position).await;
         if !result.as_ref().is_err_and(is_shortage) || ring.has_ended() {
-            return (back, result);
+            return result;
         }
         buffer = back;
         reactor::sleep(WRITE_AGAIN_AFTER).await;
@@ -95,10 +104,9 @@ async fn write_frame(ring: &Ring, write: Write) -> (AlignedBuf, io::Result<()>) 
 }
 
 /// Wakes the shards whose entries are durable now. The caller looks for the next group itself.
-fn written(ring: &Ring, sequence: u64, buffer: AlignedBuf, ready: &mut Vec<Waker>) {
+fn written(ring: &Ring, sequence: u64, ready: &mut Vec<Waker>) {
     let mut frames = ring.frames();
     frames.written(sequence, ready);
-    frames.keep_buffer(buffer, &ring.config);
     ring.load.0.set_journal_bytes(frames.backlog_bytes);
     ring.set_durable(match planted::is(Bug::JournalAcknowledgedOutOfOrder) {
         true => sequence,

@@ -64,7 +64,7 @@ impl State {
     ///
     /// The first batch after a sync follows a receipt for that sync. Without it, a replay that finds a hole before the batch
     /// could not distinguish lost records from a large batch that was never synced.
-    fn push_to_journal(&mut self, port: &JournalPort, batch: &[u8], offset: Offset, gap: u32) -> u64 {
+    fn push_to_journal(&mut self, port: &JournalPort, batch: &Bytes, offset: Offset, gap: u32) -> u64 {
         if let Some(recovery_point) = self.flush.take_new_recovery_point() {
             let (header, body) = Receipt::of_sync(port.partition, recovery_point);
             port.journal.push(&header, body);
@@ -76,7 +76,7 @@ impl State {
             body_bytes: batch.len() as u32, // it fits into a frame
             gap,
         };
-        port.journal.push(&header, batch)
+        port.journal.push_batch(&header, batch)
     }
 
     /// Keeps a batch in memory for readers at the end of the log, although the segment file has it. Without a journal

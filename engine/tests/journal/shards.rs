@@ -84,6 +84,35 @@ fn the_disk_gets_the_same_operations_from_any_number_of_shards() {
     }
 }
 
+/// Breaks in production: with batches of one small record, a few busy cores queue for the journal's lock.
+#[test]
+fn small_batches_do_not_take_the_lock_of_the_journal() {
+    let disk = SimDisk::new();
+    disk.set_directory_delay(Path::new(LOG_DIR), Duration::from_millis(1));
+    let outcome = sim::run(&disk, SimConfig::new(1), async {
+        let directory = LogDirectory::open(Path::new(LOG_DIR)).unwrap();
+        let shards = Vec::from_iter((0..16).map(|_| shard(&directory, 16, lazy_journal())));
+        let mut logs = Vec::new();
+        for (index, shard) in shards.iter().enumerate() {
+            logs.push(open(shard, &format!("t{index}")).await);
+        }
+        let producers = logs.iter().cycle().take(256).map(async |log| {
+            for _ in 0..10 {
+                reactor::sleep(Duration::from_micros(reactor::random_u64() % 200)).await;
+                produce(log, batch(1, 100, None)).await;
+            }
+        });
+        let locks = || shards[0].metrics().unwrap().locks;
+        let before = locks();
+        reactor::join_all(producers).await;
+        locks() - before
+    });
+    let Ok(Outcome::Done(locks)) = outcome else {
+        panic!("the machine has halted");
+    };
+    assert!(locks <= 2_560 / 8, "{locks} locks for 2,560 batches");
+}
+
 /// Breaks in production: a shard waits for a lock of the file system or for a page, and the producers of all other shards wait with it.
 #[test]
 pub fn a_blocked_shard_stops_no_commit_of_another() {

@@ -8,14 +8,16 @@
 //! disk, a shard syncs a few logs at a time, and takes turns with other background work. Its portions grow as far as they must to keep
 //! pace with the journal (`pace`). If nobody produces, or each fsync costs a round trip to the disk, the shards hand their remaining logs
 //! to the ring's task. That task syncs them at once: with one `syncfs` if they are many. `rounds` has the state that these tasks share.
-//! `rescue` saves the records of logs that are offline.
+//! `rescue` saves the records of logs that are offline. `brake` slows the journal down if the segments fall behind.
 
+mod brake;
 mod pace;
 mod part;
 mod rescue;
 mod round;
 mod rounds;
 
+pub(super) use brake::Brake;
 pub(super) use part::run as run_parts;
 pub(super) use round::run;
-pub(super) use rounds::{Rounds, Seat};
+pub(super) use rounds::{Rounds, Seat, Waited};

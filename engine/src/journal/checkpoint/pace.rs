@@ -1,8 +1,10 @@
 //! When a checkpoint is due, and how far it must have come.
 //!
-//! If the next checkpoint were due before this one ends, the ring would fill up, and producers would wait for its whole rest.
+//! If the next checkpoint were due before this one ends, the ring would fill up, and producers would be slowed down.
 
 use std::time::Duration;
+
+use reactor::Instant;
 
 use super::rounds::Round;
 use crate::journal::config::JournalConfig;
@@ -17,16 +19,30 @@ const LOGS_PER_PORTION_MAX: usize = 128;
 const INTERVAL_MIN: Duration = Duration::from_millis(500);
 
 impl Frames {
-    /// Whether the journal has written enough bytes for a checkpoint.
+    /// Whether the journal has written enough bytes for a checkpoint, or waits for one.
     pub(in crate::journal) fn is_checkpoint_due(&self, config: &JournalConfig) -> bool {
         let is_late = || reactor::now().saturating_since(self.checkpoint_began) >= INTERVAL_MIN;
-        self.bytes_since_checkpoint >= config.checkpoint_bytes
-            && (self.bytes_since_checkpoint >= config.checkpoint_bytes_max() || is_late())
+        self.bytes_since_checkpoint >= config.checkpoint_bytes_max()
+            || (self.bytes_since_checkpoint >= config.checkpoint_bytes || self.brake.has_delayed())
+                && is_late()
+    }
+
+    /// Returns the bytes that the journal will write until the next checkpoint is due.
+    pub(super) fn begin_checkpoint(&mut self, now: Instant, config: &JournalConfig) -> u64 {
+        let interval = now.saturating_since(std::mem::replace(&mut self.checkpoint_began, now));
+        let bytes = bytes_until_next(config, std::mem::take(&mut self.bytes_since_checkpoint), interval);
+        (self.receipted_bytes, self.brake.interval_bytes) = (0, bytes);
+        bytes
+    }
+
+    pub(super) fn end_checkpoint(&mut self) {
+        self.brake.release(self.replay_from);
+        self.is_braked = false;
     }
 }
 
 /// The bytes that the journal will write until the next checkpoint is due, if it goes on at the rate of the last interval.
-pub(super) fn bytes_until_next(config: &JournalConfig, written_bytes: u64, interval: Duration) -> u64 {
+fn bytes_until_next(config: &JournalConfig, written_bytes: u64, interval: Duration) -> u64 {
     let bytes = written_bytes as f64 * INTERVAL_MIN.div_duration_f64(interval.max(INTERVAL_MIN));
     (bytes as u64).clamp(config.checkpoint_bytes, config.checkpoint_bytes_max())
 }
@@ -47,7 +63,7 @@ impl Pace<'_> {
             ((due_part * self.log_count as f64) as usize).saturating_sub(self.log_count - left_count)
         };
         let mut frames = self.ring.frames();
-        let by_bytes = match frames.files.is_waiting() {
+        let by_bytes = match frames.files.is_waiting() || frames.brake.has_delayed() {
             true => usize::MAX,
             false => late_by(frames.bytes_since_checkpoint as f64 / self.round.bytes as f64),
         };

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use reactor::Task;
 
-use super::pace::{LOGS_PER_PORTION, Pace, bytes_until_next};
+use super::pace::{LOGS_PER_PORTION, Pace};
 use super::rounds::{HandedIn, Round, Step};
 use crate::journal::error::JournalError;
 use crate::journal::ring::Ring;
@@ -55,17 +55,8 @@ pub(in crate::journal) async fn run(ring: Arc<Ring>) {
 }
 
 async fn once(ring: &Ring) {
-    let (began, config) = (reactor::now(), &ring.config);
-    let bytes = {
-        let mut frames = ring.frames();
-        frames.receipted_bytes = 0;
-        let interval = began.saturating_since(std::mem::replace(&mut frames.checkpoint_began, began));
-        bytes_until_next(
-            config,
-            std::mem::take(&mut frames.bytes_since_checkpoint),
-            interval,
-        )
-    };
+    let began = reactor::now();
+    let bytes = ring.frames().begin_checkpoint(began, &ring.config);
     let round = ring.rounds.begin(began, bytes);
     loop {
         match ring.rounds.next_step(reactor::now()) {
@@ -160,6 +151,7 @@ fn release(ring: &Ring, oldest: u64, has_logs: bool) {
     frames.replay_from = replay_from;
     let has_room = frames.files.release(replay_from) || frames.is_stuck();
     frames.is_full &= !has_room;
+    frames.end_checkpoint();
     ring.publish(frames);
 }
 

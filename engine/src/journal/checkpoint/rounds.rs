@@ -16,6 +16,8 @@ use crate::planted::{self, Bug};
 
 /// Logs that are handed in wait this long for those of other shards. Their own syncs wait meanwhile, and another shard may be blocked.
 const GATHER_MAX: Duration = Duration::from_millis(100);
+/// Shards that work end their parts closer together than this, or than the time of a part. A guess.
+const APART_MAX: Duration = Duration::from_millis(250);
 
 #[derive(Default)]
 pub(in crate::journal) struct Rounds {
@@ -62,6 +64,8 @@ pub(in crate::journal) struct Seat {
 struct SeatState {
     wakeup: Arc<Wakeup>,
     phase: Phase,
+    /// The end of its last part.
+    finished: Instant,
     oldest: u64,
     has_left: bool,
 }
@@ -76,6 +80,14 @@ enum Phase {
     Finishing,
     /// The shard takes part in no further checkpoint.
     Retired,
+}
+
+/// How long a checkpoint has waited for another shard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::journal) enum Waited {
+    Briefly,
+    /// That shard may be blocked.
+    Long,
 }
 
 /// The logs of one shard that the ring's task syncs.
@@ -109,6 +121,7 @@ impl Rounds {
         state.seats.push(SeatState {
             wakeup: wakeup.clone(),
             phase: Phase::Idle,
+            finished: Instant::default(),
             oldest: match planted::is(Bug::JoinedShardIgnored) {
                 true => u64::MAX,
                 false => sequence_to_come,
@@ -164,7 +177,7 @@ impl Rounds {
     }
 
     /// Whether the running checkpoint waits for another shard: this one has no part in it any more, or another has not begun its part.
-    pub(in crate::journal) fn waits_for_others(&self, seat: &Seat) -> bool {
+    pub(in crate::journal) fn waits_for_others(&self, seat: &Seat) -> Option<Waited> {
         let state = lock(&self.state);
         let is_done = state.seats[seat.index].phase == Phase::Idle;
         let mut others = state
@@ -172,11 +185,14 @@ impl Rounds {
             .iter()
             .enumerate()
             .filter(|(index, _)| *index != seat.index);
-        others.any(|(_, other)| match other.phase {
+        let waits = others.any(|(_, other)| match other.phase {
             Phase::Due => true,
             Phase::Syncing | Phase::Finishing => is_done,
             Phase::Idle | Phase::Retired => false,
-        })
+        });
+        let since = state.round.began.max(state.seats[seat.index].finished);
+        let is_long = || reactor::now() > since + APART_MAX.max(since.saturating_since(state.round.began));
+        waits.then(|| if is_long() { Waited::Long } else { Waited::Briefly })
     }
 
     pub(in crate::journal) fn ended_count(&self) -> u64 {
@@ -261,7 +277,7 @@ impl Rounds {
         let mut state = lock(&self.state);
         state.has_logs |= has_logs;
         let seat = &mut state.seats[seat.index];
-        (seat.phase, seat.oldest) = (Phase::Idle, oldest);
+        (seat.phase, seat.finished, seat.oldest) = (Phase::Idle, reactor::now(), oldest);
         drop(state);
         self.progressed.wake();
     }

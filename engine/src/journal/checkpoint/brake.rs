@@ -1,0 +1,141 @@
+//! Slows the journal down while the segments fall behind it. Pure: the caller passes the time.
+//!
+//! A journal that is faster than the segments would fill its ring, and all producers would then wait for a whole checkpoint. The age of
+//! its oldest frame shows how long the segments take. So the journal spreads its remaining room over that time. The ring then stays about
+//! half full, and producers get the throughput of the segments' disk.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use reactor::Instant;
+
+/// Distance between the marks.
+const MARK_BYTES: u64 = 1 << 20;
+/// A ring without room must become full: only then does the writer look for other room, as on a full disk.
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Default)]
+pub(in crate::journal) struct Brake {
+    /// Frames that the ring must keep, the oldest first.
+    marks: VecDeque<Mark>,
+    written_bytes: u64,
+    last_write: (Instant, u64),
+    /// The bytes between two checkpoints. A ring whose checkpoints keep up has at most twice as many.
+    pub(super) interval_bytes: u64,
+    /// A write has waited since the last checkpoint ended.
+    has_delayed: bool,
+}
+
+#[derive(Debug)]
+struct Mark {
+    sequence: u64,
+    at: Instant,
+    written_before: u64,
+}
+
+impl Brake {
+    pub(in crate::journal) fn note_write(&mut self, now: Instant, sequence: u64, bytes: u64) {
+        let written_before = self.written_bytes;
+        if self
+            .marks
+            .back()
+            .is_none_or(|last| written_before - last.written_before >= MARK_BYTES)
+        {
+            self.marks.push_back(Mark {
+                sequence,
+                at: now,
+                written_before,
+            });
+        }
+        self.written_bytes += bytes;
+        self.last_write = (now, bytes);
+    }
+
+    /// A checkpoint has ended, and the segments have all frames below `replay_from`.
+    pub(in crate::journal) fn release(&mut self, replay_from: u64) {
+        self.marks.retain(|mark| mark.sequence >= replay_from);
+        self.has_delayed = false;
+    }
+
+    /// The time until the next write may begin. Ask again after a [`Brake::release`].
+    pub(in crate::journal) fn pause(
+        &mut self,
+        now: Instant,
+        room_bytes: impl FnOnce() -> u64,
+    ) -> Option<Duration> {
+        let (oldest, (last_write, bytes)) = (self.marks.front()?, self.last_write);
+        // No interval is known before the first checkpoint.
+        if self.interval_bytes == 0 || (self.written_bytes - oldest.written_before) / 2 <= self.interval_bytes
+        {
+            return None;
+        }
+        let part_of_room = bytes as f64 / (bytes + room_bytes()) as f64;
+        let next_write =
+            last_write + PAUSE_MAX.min(last_write.saturating_since(oldest.at).mul_f64(part_of_room));
+        self.has_delayed |= now < next_write;
+        (now < next_write).then(|| next_write.saturating_since(now))
+    }
+
+    pub(in crate::journal) fn has_delayed(&self) -> bool {
+        self.has_delayed
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+    const RING_MIB: u64 = 256;
+
+    /// Producers offer a MiB every `offered`, and the segments take one every `disk`. Each checkpoint releases at most `released_mib`.
+    /// Returns the longest time between two writes, after the first 1,000 MiB.
+    fn longest_wait(offered: Duration, disk: Duration, released_mib: u64) -> Duration {
+        let (mut brake, mut now) = (Brake::default(), Instant::default());
+        let (mut replay_from, mut checkpoint, mut longest) = (0, None, Duration::ZERO);
+        brake.interval_bytes = 64 * MIB;
+        for sequence in 0..4_000 {
+            let last_write = now;
+            now = now + offered;
+            loop {
+                if let Some((_, up_to)) = checkpoint.take_if(|(end, _)| *end <= now) {
+                    replay_from = up_to;
+                    brake.release(replay_from);
+                }
+                let kept_mib = sequence - replay_from;
+                if checkpoint.is_none() && kept_mib >= 64 {
+                    let mib = kept_mib.min(released_mib);
+                    checkpoint = Some((now + disk * mib as u32, replay_from + mib));
+                }
+                if kept_mib < RING_MIB && brake.pause(now, || (RING_MIB - kept_mib) * MIB).is_none() {
+                    break;
+                }
+                now = now + disk / 4;
+            }
+            brake.note_write(now, sequence, MIB);
+            if sequence > 1_000 {
+                longest = longest.max(now.saturating_since(last_write));
+            }
+        }
+        longest
+    }
+
+    /// Breaks in production: producers stand still for whole checkpoints, on any disk that is slower than the journal's. A checkpoint
+    /// releases only a part if logs are running their own syncs.
+    #[test]
+    fn a_fast_journal_waits_a_little_for_each_write() {
+        for disk in [2, 8, 25, 100].map(Duration::from_millis) {
+            for released_mib in [RING_MIB, 40] {
+                let longest = longest_wait(Duration::from_millis(1), disk, released_mib);
+                assert!(longest < 10 * disk, "{longest:?} at {disk:?} for a MiB");
+            }
+        }
+    }
+
+    /// Breaks in production: producers wait although the checkpoints keep up.
+    #[test]
+    fn checkpoints_in_time_delay_nothing() {
+        let offered = Duration::from_millis(10);
+        assert_eq!(longest_wait(offered, Duration::from_millis(9), RING_MIB), offered);
+    }
+}
