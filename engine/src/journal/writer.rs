@@ -29,6 +29,7 @@ pub(super) async fn run(ring: Arc<Ring>, index: usize) {
                     }
                     Ok(()) | Err(_) => {
                         written(&ring, sequence, &mut ready);
+                        ring.load.0.note_frame(bytes as u64, opened);
                     }
                 }
             }

@@ -8,15 +8,16 @@ use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use reactor::disk::Device;
-use reactor::now;
 use reactor::sync::{ExpiringFlag, lock};
+use reactor::{Instant, now};
 
 use super::route::Load;
+use super::route_trial::{Commit, CommitKind, RouteTrial, Verdict};
+use super::write_limit::TimedWrite;
 use super::write_slots::{STALLED_AFTER, WriteSlots};
 
-/// Logs that write and sync their segments at the same time. The disk of docs/reference/performance.md is no faster with 80, and each
-/// write in its queue takes a share from the reads of consumers.
-const WRITES_MAX: usize = 20;
+/// Beside consumers, small batches bypass the journal only if the disk writes and syncs all active logs in this time.
+const ROUND_BESIDE_READS_MAX: Duration = Duration::from_millis(125);
 
 /// Every append reads the first fields, so they share one cache line. All are hints: a stale value only costs a worse route.
 #[derive(Debug)]
@@ -25,37 +26,53 @@ pub(crate) struct DiskLoad {
     journal_bytes: AtomicU64,
     /// Bytes of batches that bypassed the journal, and whose write has not begun.
     segment_bytes: AtomicU64,
+    /// Bytes of such batches whose write is running.
+    running_bytes: AtomicU64,
     active_logs: AtomicUsize,
-    /// The disk counts as short of operations.
-    is_slow: ExpiringFlag,
+    logs_beside_reads_max: AtomicUsize,
+    /// The [`Verdict`] of the last trial.
+    has_verdict: ExpiringFlag,
+    verdict_below_bytes: AtomicU64,
     device: Device,
     is_journal_apart: bool,
     /// Logs that the next checkpoint must sync.
     dirty_logs: AtomicUsize,
     shard_count: usize,
     slots: Mutex<WriteSlots>,
+    trial: Mutex<RouteTrial>,
 }
 
 /// A log's right to write and sync, or its place in the queue for it.
 pub(super) struct WriteSlot<'l> {
     load: &'l DiskLoad,
     ticket: u64,
-    /// The bytes of the write, if its time shows the speed of the disk.
-    pub(super) timed_bytes: u64,
+    queued: Instant,
+    /// The bytes of the write that have bypassed the journal.
+    bytes: u64,
+    kind: CommitKind,
+}
+
+fn logs_beside_reads_max(slots: &WriteSlots) -> usize {
+    ROUND_BESIDE_READS_MAX.div_duration_f64(slots.time_per_write) as usize
 }
 
 impl DiskLoad {
     pub(crate) fn new(device: Device, is_journal_apart: bool, shard_count: usize) -> DiskLoad {
+        let slots = WriteSlots::new(shard_count);
         DiskLoad {
             journal_bytes: AtomicU64::new(0),
             segment_bytes: AtomicU64::new(0),
             active_logs: AtomicUsize::new(0),
-            is_slow: ExpiringFlag::default(),
+            running_bytes: AtomicU64::new(0),
+            logs_beside_reads_max: AtomicUsize::new(logs_beside_reads_max(&slots)),
+            has_verdict: ExpiringFlag::default(),
+            verdict_below_bytes: AtomicU64::new(0),
             device,
             is_journal_apart,
             dirty_logs: AtomicUsize::new(0),
             shard_count,
-            slots: Mutex::new(WriteSlots::new(shard_count)),
+            slots: Mutex::new(slots),
+            trial: Mutex::default(),
         }
     }
 
@@ -64,8 +81,35 @@ impl DiskLoad {
             active_logs: self.active_logs.load(Relaxed),
             waiting_bytes: self.journal_bytes.load(Relaxed) + self.segment_bytes.load(Relaxed),
             reads_wait: self.device.has_waiting_reads(),
-            prefers_journal: self.is_journal_apart || self.is_slow.is_set(),
+            logs_beside_reads_max: self.logs_beside_reads_max.load(Relaxed),
+            is_journal_apart: self.is_journal_apart,
+            journal_below_bytes: match self.has_verdict.is_set() {
+                true => self.verdict_below_bytes.load(Relaxed),
+                false => 0,
+            },
         }
+    }
+
+    /// Bytes that wait for the journal or for a write to their segment, or are being written.
+    pub(crate) fn queued_bytes(&self) -> u64 {
+        self.journal_bytes.load(Relaxed) + self.segment_bytes.load(Relaxed) + self.running_bytes.load(Relaxed)
+    }
+
+    /// A frame is durable. Its first entry came at `opened`.
+    pub(crate) fn note_frame(&self, bytes: u64, opened: Instant) {
+        self.note_commit(CommitKind::Frame, bytes, opened, now());
+    }
+
+    fn note_commit(&self, kind: CommitKind, bytes: u64, began: Instant, now: Instant) {
+        let (mut trial, took) = (lock(&self.trial), now.saturating_since(began));
+        if let Some(Verdict { below_bytes, until }) = trial.note(Commit { bytes, took, kind }, now) {
+            self.verdict_below_bytes.store(below_bytes, Relaxed);
+            self.has_verdict.set_until(until);
+        }
+    }
+
+    pub(super) fn note_direct_write(&self, write: TimedWrite) {
+        lock(&self.slots).note_write(write, !self.device.has_waiting_reads());
     }
 
     /// Sets the bytes of entries that are not durable yet.
@@ -107,7 +151,9 @@ impl DiskLoad {
             WriteSlot {
                 load: self,
                 ticket,
-                timed_bytes: 0,
+                queued: now(),
+                bytes: 0,
+                kind: CommitKind::Unusual,
             },
             None,
         );
@@ -128,7 +174,8 @@ impl DiskLoad {
     /// Gives away the free slots first.
     fn has_slot(&self, ticket: u64, waker: &Waker) -> bool {
         let mut slots = lock(&self.slots);
-        let admitted = slots.admit(WRITES_MAX, now());
+        let limit = slots.limit.get();
+        let admitted = slots.admit(limit, now());
         let has_slot = slots.has_slot(ticket, waker);
         drop(slots);
         admitted.into_iter().for_each(Waker::wake);
@@ -136,14 +183,37 @@ impl DiskLoad {
     }
 }
 
+impl WriteSlot<'_> {
+    /// The log begins its write.
+    pub(super) fn begin(&mut self, bytes: u64, kind: CommitKind) {
+        (self.bytes, self.kind) = (bytes, kind);
+        self.load.running_bytes.fetch_add(bytes, Relaxed);
+    }
+}
+
 impl Drop for WriteSlot<'_> {
     fn drop(&mut self) {
-        let (mut slots, now) = (lock(&self.load.slots), now());
-        if let Some(until) = slots.remove(self.ticket, self.timed_bytes, now) {
-            self.load.is_slow.set_until(until);
-        }
-        let admitted = slots.admit(WRITES_MAX, now);
+        let (load, now) = (self.load, now());
+        let timed_bytes = if self.kind == CommitKind::Segment {
+            self.bytes
+        } else {
+            0
+        };
+        let mut slots = lock(&load.slots);
+        slots.remove(self.ticket, timed_bytes, now);
+        let (limit, logs_max) = (slots.limit.get(), logs_beside_reads_max(&slots));
+        let admitted = slots.admit(limit, now);
         drop(slots);
         admitted.into_iter().for_each(Waker::wake);
+        load.logs_beside_reads_max.store(logs_max, Relaxed);
+        load.running_bytes.fetch_sub(self.bytes, Relaxed);
+        if self.bytes > 0 {
+            let kind = if load.device.has_waiting_reads() {
+                CommitKind::Unusual
+            } else {
+                self.kind
+            };
+            load.note_commit(kind, self.bytes, self.queued, now);
+        }
     }
 }

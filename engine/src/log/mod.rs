@@ -51,6 +51,7 @@ pub(crate) mod reuse;
 mod roll;
 mod room;
 pub(crate) mod route;
+mod route_trial;
 pub mod scrub;
 mod seamless;
 mod segment;
@@ -76,6 +77,7 @@ mod trash;
 pub(crate) mod truncate;
 mod truncation_notes;
 pub(crate) mod window;
+mod write_limit;
 mod write_slots;
 
 pub use append::{AppendContext, AppendError, Appended};

@@ -10,8 +10,8 @@ use crate::journal::{Journal, JournalConfig};
 
 /// With more active logs, large batches bypass even a journal that keeps up: a new topic would write most bytes twice. A guess.
 const FEW_LOGS_MAX: usize = 16;
-/// AWS's default disk writes and syncs this many logs in 90 ms beside reads. With more, their producers would wait too long.
-const LOGS_BESIDE_READS_MAX: usize = 128;
+/// A log is light if the average log has this many times its bytes waiting.
+const LIGHT_PART: u64 = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Route {
@@ -54,6 +54,10 @@ impl Routing {
         self.waiting.get_or_insert_with(none_yet).bytes += bytes;
     }
 
+    pub(super) fn waiting_bytes(&self) -> u64 {
+        self.waiting.as_ref().map_or(0, |waiting| waiting.bytes)
+    }
+
     pub(super) fn write_began(&mut self) {
         self.waiting = None;
     }
@@ -68,8 +72,12 @@ pub(crate) struct Load {
     pub(crate) waiting_bytes: u64,
     /// Consumers wait for the disk.
     pub(crate) reads_wait: bool,
-    /// Small writes to segments cost more than the journal's copy: the disk has few operations, or the journal has its own disk.
-    pub(crate) prefers_journal: bool,
+    /// With more active logs, producers would wait too long for a write to each segment.
+    pub(crate) logs_beside_reads_max: usize,
+    /// The journal has its own disk.
+    pub(crate) is_journal_apart: bool,
+    /// A trial has shown that the journal serves smaller batches better, or is about to: see [`super::route_trial`].
+    pub(crate) journal_below_bytes: u64,
 }
 
 /// The state of the batch's own log, as far as it affects the route.
@@ -81,6 +89,10 @@ struct Facts {
     is_in_checkpoint: bool,
     takes_receipts: bool,
     was_written_directly: bool,
+    /// The log's commits wait for its segment anyway.
+    has_gap: bool,
+    /// The bytes that the log has gathered for its next write, or had in flight at its last one.
+    gathered_bytes: u64,
 }
 
 impl Load {
@@ -107,15 +119,20 @@ fn choose(batch_bytes: usize, log: &Facts, load: &Load, config: &JournalConfig) 
     };
     let has_large_writes = 2 * writes_per_large_batch * load.waiting_bytes
         >= (load.active_logs * config.large_batch_bytes) as u64;
+    let prefers_journal =
+        (batch_bytes as u64) < load.journal_below_bytes || load.is_journal_apart && !is_large;
+    // In the queue for the segments, a light log would wait for the writes of all others.
+    let own_bytes = log.gathered_bytes + batch_bytes as u64;
+    let is_light = !log.has_gap && LIGHT_PART * own_bytes * (load.active_logs as u64) < load.waiting_bytes;
     match () {
         () if log.must_bypass_journal || batch_bytes >= config.segment_min_batch_bytes => Route::Segment,
-        () if log.is_in_checkpoint || load.prefers_journal && !is_large => Route::Journal,
+        () if log.is_in_checkpoint || prefers_journal => Route::Journal,
         () if is_large && (log.was_written_directly || !load.has_few_logs()) => Route::Segment,
         () if is_worth_a_write && log.takes_receipts => Route::Segment,
-        () if is_worth_a_write && load.reads_wait && load.active_logs <= LOGS_BESIDE_READS_MAX => {
+        () if is_worth_a_write && load.reads_wait && load.active_logs <= load.logs_beside_reads_max => {
             Route::Segment
         }
-        () if load.is_behind(config) && has_large_writes => Route::Segment,
+        () if load.is_behind(config) && has_large_writes && !is_light => Route::Segment,
         () => Route::Journal,
     }
 }
@@ -151,6 +168,8 @@ impl State {
             is_in_checkpoint: self.flush.is_in_checkpoint(),
             takes_receipts: self.can_write_with_receipt(),
             was_written_directly: tail.is_past_page_cache(),
+            has_gap: self.flush.has_gap(),
+            gathered_bytes: tail.unwritten_bytes().max(tail.backlog_bytes()),
         };
         choose(batch_bytes, &facts, &journal.load().now(), journal.config())
     }
@@ -171,6 +190,7 @@ mod tests {
         let mut load = Load {
             active_logs,
             waiting_bytes: waiting_kib << 10,
+            logs_beside_reads_max: 128,
             ..Load::default()
         };
         change(&mut load);
@@ -185,7 +205,15 @@ mod tests {
         let direct = log(|log| log.was_written_directly = true);
         let reused = log(|log| log.takes_receipts = true);
         let writes = |active_logs, waiting_kib| load(active_logs, waiting_kib, |_| ());
-        let (idle, slow) = (writes(1, 0), load(100, 4_000, |load| load.prefers_journal = true));
+        let (idle, slow) = (
+            writes(1, 0),
+            load(100, 4_000, |load| load.journal_below_bytes = 64 << 10),
+        );
+        let apart = load(100, 4_000, |load| load.is_journal_apart = true);
+        let (busy, gap) = (
+            log(|log| log.gathered_bytes = 8 << 10),
+            log(|log| log.has_gap = true),
+        );
         let reads = load(16, 0, |load| load.reads_wait = true);
         let crowded = load(129, 0, |load| load.reads_wait = true);
         let cases = [
@@ -193,8 +221,10 @@ mod tests {
             ("a huge batch", 512, checkpoint, idle, Segment),
             ("a backlog", 1, backlog, idle, Segment),
             ("during a checkpoint", 64, checkpoint, writes(100, 4_000), Journal),
-            ("few operations", 15, reused, slow, Journal),
-            ("few operations, but a large batch", 32, plain, slow, Segment),
+            ("the journal has won a trial", 63, reused, slow, Journal),
+            ("a larger batch than those of the trial", 64, plain, slow, Segment),
+            ("a journal on its own disk", 31, reused, apart, Journal),
+            ("a large batch beside it", 32, plain, apart, Segment),
             ("after a direct write", 32, direct, idle, Segment),
             ("many logs", 32, plain, writes(17, 0), Segment),
             ("a reused segment", 12, reused, idle, Segment),
@@ -204,7 +234,21 @@ mod tests {
             ("too many logs beside reads", 15, plain, crowded, Journal),
             ("little in flight", 15, plain, writes(6, 150), Journal),
             ("bytes are the limit", 15, plain, writes(100, 1_600), Segment),
-            ("also for small batches", 2, plain, writes(100, 4_000), Segment),
+            ("also for small batches", 2, busy, writes(100, 4_000), Segment),
+            (
+                "a light log among heavy ones",
+                2,
+                plain,
+                writes(100, 4_000),
+                Journal,
+            ),
+            (
+                "unless it waits for its segment",
+                2,
+                gap,
+                writes(100, 4_000),
+                Segment,
+            ),
             ("operations are the limit", 15, plain, writes(100, 1_500), Journal),
             ("direct writes go on", 15, direct, writes(100, 800), Segment),
             ("until they are small", 15, direct, writes(100, 799), Journal),

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use super::disk_load::WriteSlot;
 use super::handle::Inner;
+use super::route_trial::CommitKind;
 use super::state::State;
 use crate::journal::Journal;
 
@@ -28,9 +29,11 @@ impl Inner {
         let mut slot = journal.load().slot(journal.shard_index()).await;
         let state = self.state.borrow();
         // A sync with further files, as in a new log or after a roll, would make the disk look slow.
-        if !state.flush.is_directory_dirty() && !state.flush.are_epochs_dirty() {
-            slot.timed_bytes = state.active.tail.unwritten_bytes();
-        }
+        let kind = match state.flush.is_directory_dirty() || state.flush.are_epochs_dirty() {
+            true => CommitKind::Unusual,
+            false => CommitKind::Segment,
+        };
+        slot.begin(state.routing.waiting_bytes(), kind);
         slot
     }
 

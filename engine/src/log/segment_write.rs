@@ -31,6 +31,7 @@ use twox_hash::XxHash3_64;
 use super::record_cache::RecordCache;
 use super::reuse;
 use super::tail_cache::Unwritten;
+use super::write_limit::TimedWrite;
 use crate::planted::{self, Bug};
 use crate::thresholds::{self, Guarded};
 
@@ -56,7 +57,8 @@ pub(crate) struct SegmentWrite {
     /// Zeros that must follow the last batch.
     end_mark_bytes: usize,
     syncs_pieces: bool,
-    is_done: bool,
+    /// `None` until the write has succeeded.
+    timed: Option<TimedWrite>,
 }
 
 /// Bytes of a segment in the memory of the record cache.
@@ -96,7 +98,7 @@ impl SegmentWrite {
             keeps_length: false,
             end_mark_bytes: 0,
             syncs_pieces: false,
-            is_done: false,
+            timed: None,
         }
     }
 
@@ -134,9 +136,13 @@ impl SegmentWrite {
         std::mem::take(&mut self.cached)
     }
 
+    pub(crate) fn timed(&self) -> Option<TimedWrite> {
+        self.timed
+    }
+
     /// `None` if the write failed. The file then has its old batches, and anything after them.
     pub(crate) fn written(self) -> Option<Written> {
-        let last_block = self.last_block.filter(|_| self.is_done)?;
+        let last_block = self.last_block.filter(|_| self.timed.is_some())?;
         Some(Written {
             end: self.end,
             last_block,
@@ -156,7 +162,7 @@ impl SegmentWrite {
             let (segment, file_bytes) = (segment.clone(), self.file_bytes());
             reactor::background(move || segment.set_len(file_bytes)).await?;
         }
-        let mut position = self.position;
+        let (mut position, began) = (self.position, reactor::now());
         let mut writes = Vec::new();
         while position < self.end {
             if !writes.is_empty() {
@@ -216,7 +222,10 @@ impl SegmentWrite {
             let written = write.outcome().await.unwrap_or_else(lost);
             result = result.and(written.map(|cached| self.cached.extend(cached)));
         }
-        self.is_done = result.is_ok();
+        self.timed = result.is_ok().then(|| TimedWrite {
+            bytes: self.end - self.position,
+            took: reactor::now().saturating_since(began),
+        });
         result
     }
 

@@ -108,6 +108,9 @@ impl State {
     /// Records the end of a direct write, successful or not.
     pub(super) fn end_direct_write(&mut self, mut write: SegmentWrite) {
         let cached = write.take_cached();
+        if let Some((port, timed)) = self.journal.as_ref().zip(write.timed()) {
+            port.journal.load().note_direct_write(timed);
+        }
         let bytes = self.active.tail.end_direct_write(write.written());
         if bytes == 0 {
             return;

@@ -9,16 +9,13 @@ use std::time::Duration;
 
 use reactor::Instant;
 
+use super::write_limit::{TimedWrite, WriteLimit};
 use crate::planted::{self, Bug};
 
 /// A slot that is held for so long may belong to a blocked shard. Each other shard may then use its equal share of the limit.
 pub(super) const STALLED_AFTER: Duration = Duration::from_millis(250);
-/// Above this mean time of a small write and its sync, the disk lacks operations. Those that run together then end at a rate of 500 a second.
-const SYNC_MAX: Duration = Duration::from_millis(40);
 /// A larger write may be slow because of its bytes.
 const TIMED_BYTES_MAX: u64 = 64 << 10;
-/// Only further syncs would show that the disk has recovered, so the verdict ends after this time.
-const SLOW_FOR: Duration = Duration::from_secs(10);
 const SYNCS_IN_MEAN: u32 = 128;
 
 #[derive(Debug)]
@@ -31,7 +28,9 @@ pub(super) struct WriteSlots {
     waiting: VecDeque<Waiting>,
     /// How long the last slot was held.
     last_took: Duration,
-    mean_small_sync: Duration,
+    /// Mean time between the ends of small writes while logs wait for slots. It begins with a guess.
+    pub(super) time_per_write: Duration,
+    pub(super) limit: WriteLimit,
 }
 
 #[derive(Debug)]
@@ -56,13 +55,20 @@ impl WriteSlots {
             held: Vec::new(),
             waiting: VecDeque::new(),
             last_took: Duration::ZERO,
-            mean_small_sync: Duration::ZERO,
+            time_per_write: Duration::from_millis(1),
+            limit: WriteLimit::default(),
         }
     }
 
     /// The time of the last write, while others keep the disk busy and no log waits for a slot.
     pub(super) fn time_of_running_write(&self) -> Option<Duration> {
         (!self.held.is_empty() && self.waiting.is_empty()).then_some(self.last_took)
+    }
+
+    /// Adjusts the limit after a direct write. `may_grow`: more writes would take nothing from consumers.
+    pub(super) fn note_write(&mut self, write: TimedWrite, may_grow: bool) {
+        let is_wanted = may_grow && !self.waiting.is_empty();
+        self.limit.note(write, self.held.len(), is_wanted);
     }
 
     /// Adds a log of this shard to the end of the queue, and returns its ticket.
@@ -106,21 +112,19 @@ impl WriteSlots {
         false
     }
 
-    /// Frees the ticket's slot after a write of `timed_bytes`, or ends its wait. If the disk proves slow, returns until when that holds.
-    pub(super) fn remove(&mut self, ticket: u64, timed_bytes: u64, now: Instant) -> Option<Instant> {
+    /// Frees the ticket's slot after a write of `timed_bytes`, or ends its wait.
+    pub(super) fn remove(&mut self, ticket: u64, timed_bytes: u64, now: Instant) {
         let Some(index) = self.held.iter().position(|held| held.ticket == ticket) else {
-            self.waiting.retain(|next| next.ticket != ticket);
-            return None;
+            return self.waiting.retain(|next| next.ticket != ticket);
         };
+        let running_count = self.held.len() as u32;
         self.last_took = now.saturating_since(self.held.remove(index).since);
-        if !(1..=TIMED_BYTES_MAX).contains(&timed_bytes) {
-            return None;
+        if (1..=TIMED_BYTES_MAX).contains(&timed_bytes) && !self.waiting.is_empty() {
+            // One pause of the disk delays all running syncs, and must not decide alone.
+            let time =
+                (self.last_took / running_count).min(2 * self.time_per_write + Duration::from_millis(1));
+            self.time_per_write = (self.time_per_write * (SYNCS_IN_MEAN - 1) + time) / SYNCS_IN_MEAN;
         }
-        // One pause of the disk delays all running syncs, and must not decide alone.
-        let mean =
-            (self.mean_small_sync * (SYNCS_IN_MEAN - 1) + self.last_took.min(2 * SYNC_MAX)) / SYNCS_IN_MEAN;
-        self.mean_small_sync = if mean > SYNC_MAX { SYNC_MAX * 3 / 4 } else { mean };
-        (mean > SYNC_MAX).then(|| now + SLOW_FOR)
     }
 }
 
@@ -151,22 +155,26 @@ mod tests {
         assert_eq!(admitted(&mut slots, start + STALLED_AFTER), [1, 3, 4, 5, 8, 9]);
     }
 
-    /// Breaks in production: a hard disk gets a sync for each batch, or a cloud disk gets each byte twice after one pause.
+    /// Breaks in production: beside a consumer, the producers of a hard disk wait for a sync of each log. Or one pause counts as that.
     #[test]
-    fn only_many_slow_and_small_syncs_make_a_disk_slow() {
+    fn only_many_small_syncs_set_the_time_per_write() {
         let (mut slots, start) = (WriteSlots::new(1), Instant::default());
-        for (count, kib, ms, expected) in [
-            (500, 30, 12, false),
-            (24, 30, 900, false),
-            (500, 300, 90, false),
-            (100, 30, 60, true),
-        ] {
-            let verdicts = (0..count).filter_map(|_| {
-                let ticket = slots.push(0);
+        let mut oldest = slots.push(0);
+        for (count, kib, ms, expected_ms) in [(24, 30, 900, 1), (500, 300, 90, 1), (2_000, 30, 12, 11)] {
+            for _ in 0..count {
+                let next = slots.push(0);
                 slots.admit(1, start);
-                slots.remove(ticket, kib << 10, start + Duration::from_millis(ms))
-            });
-            assert_eq!(verdicts.count() > 0, expected, "after {count} of {ms} ms");
+                slots.remove(
+                    std::mem::replace(&mut oldest, next),
+                    kib << 10,
+                    start + Duration::from_millis(ms),
+                );
+            }
+            assert_eq!(
+                slots.time_per_write.as_millis(),
+                expected_ms,
+                "after {count} of {ms} ms"
+            );
         }
     }
 }

@@ -21,9 +21,9 @@ use crate::metrics::Metrics;
 use crate::remote::Remote;
 use crate::slab::{Key, Slab};
 
-/// Kernel threads for operations that must block: bounded (files: syncs, cold reads) and unbounded work. With eight,
-/// the syncs of several logs run in parallel. Without a limit, a burst would start hundreds.
-const KERNEL_WORKERS: [u32; 2] = [8, 2];
+/// Kernel threads for operations that must block: bounded (files: syncs, cold reads) and unbounded work. They start on demand, and each
+/// waits for one sync, so a network disk needs dozens. Without a limit, a burst would start hundreds.
+const KERNEL_WORKERS: [u32; 2] = [64, 2];
 /// How long an ending reactor waits for requests that cannot be cancelled, such as a sync on a failing disk.
 const FINISH_MAX: Duration = Duration::from_secs(10);
 /// With this many transfers in flight, the disk has work until the turn ends.
