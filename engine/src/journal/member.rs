@@ -10,6 +10,7 @@ use std::task::{Poll, Waker};
 use reactor::sync::Notify;
 use reactor::{Instant, Task};
 
+use super::admission::Admission;
 use super::checkpoint::Seat;
 use super::error::JournalFault;
 use super::format::{EntryHeader, EntryKind};
@@ -46,12 +47,15 @@ pub(crate) struct Member {
     /// Commits, each with the sequence that it waits for.
     waiting: RefCell<Vec<(u64, Waker)>>,
     outbox: Arc<Outbox>,
+    pub(super) admission: RefCell<Admission>,
 }
 
 impl Member {
     pub(super) fn new(ring: Arc<Ring>, seat: Seat, cache: RecordCache) -> Rc<Member> {
         let outbox = ring.frames().add_outbox(&ring.config);
         let member = Rc::new(Member {
+            // Beyond that, syncs would write through the page cache.
+            admission: RefCell::new(Admission::new(ring.config.unwritten_bytes_max / 2)),
             ring,
             seat,
             cache,

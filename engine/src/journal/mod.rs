@@ -16,7 +16,9 @@
 //!                            \--write--> reused segment (O_DIRECT) -> receipt in a group -> durable
 //! ```
 
+mod admission;
 pub(crate) mod aside;
+mod backlog;
 mod checkpoint;
 mod config;
 mod contents;
@@ -49,6 +51,7 @@ mod wakeup;
 mod writer;
 
 pub use aside::has_any as has_records_aside;
+pub use backlog::Backlog;
 pub use config::JournalConfig;
 pub use error::JournalError;
 pub(crate) use error::JournalFault;

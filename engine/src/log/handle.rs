@@ -22,6 +22,7 @@ use super::state::State;
 use super::time_lookup::TimestampOffset;
 use super::trash;
 use crate::batch::{self, BatchError, BatchInfo, InnerCheck, Limits, Origin, TimestampRule};
+use crate::journal::Backlog;
 use crate::planted::{self, Bug};
 use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
@@ -149,14 +150,35 @@ impl Log {
         Ok(self.append(batch, &info, &context)?)
     }
 
-    /// Whether the logs of this shard hold more unwritten records in memory than they may. A producer that waits for no
-    /// acknowledgement must then wait for a commit. Otherwise, it could fill the memory while the disk is slow.
-    pub fn is_over_budget(&self) -> bool {
+    /// Whether a producer's batch may be appended without [`Log::admitted`].
+    #[inline]
+    pub fn admits_at_once(&self) -> bool {
         let state = self.inner.state.borrow();
         state
             .journal
             .as_ref()
-            .is_some_and(|port| port.journal.is_over_budget())
+            .is_none_or(|port| port.journal.admits_at_once())
+    }
+
+    /// Waits until the disk has room in its queue for a batch of this connection. Its batches get their turns in the order of the first
+    /// polls, over all logs of this shard in the directory. The result is that of [`Log::backlog`].
+    pub async fn admitted(&self, connection: u64, batch_bytes: usize) -> Backlog {
+        let port = self.inner.state.borrow().journal.clone();
+        match port {
+            Some(port) => port.journal.admitted(connection, batch_bytes).await,
+            None => Backlog::default(),
+        }
+    }
+
+    /// Counts a batch for [`Log::admitted`]. Keep the result until the batch's commit has ended.
+    #[inline]
+    pub fn backlog(&self, batch_bytes: usize) -> Backlog {
+        let state = self.inner.state.borrow();
+        state
+            .journal
+            .as_ref()
+            .map(|port| port.journal.backlog(batch_bytes))
+            .unwrap_or_default()
     }
 
     /// Reads whole batches of one segment and of memory, from the one that holds `from` on. Returns at most `max_bytes`, and only

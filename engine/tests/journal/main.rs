@@ -4,6 +4,7 @@ mod alone;
 mod closing;
 mod deletion;
 mod failed_disk;
+mod far_disk;
 mod full_disk;
 mod growth;
 mod handled;

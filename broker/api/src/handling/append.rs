@@ -1,11 +1,13 @@
 //! Appends a producer's records on the shard of their partition, and waits until they may be acknowledged.
 
+use std::cell::Cell;
 use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::BytesMut;
 use engine::batch::{Batch, BatchInfo, BatchProducer};
+use engine::journal::Backlog;
 use engine::log::Appended;
 use engine::planted::{self, Bug};
 use net::connection::ConnectionId;
@@ -38,11 +40,12 @@ pub struct Work {
 pub struct Pending {
     partition: Rc<Partition>,
     appended: Appended,
+    backlog: Cell<Backlog>,
     acks: i16,
     timeout: Duration,
 }
 
-/// Runs on the partition's shard. Appends at once, or in order after the log has opened, then waits for the disk.
+/// Runs on the partition's shard. Appends at once, or in order after the waits that the records need, then waits for the disk.
 pub async fn append(shard: Rc<Shard>, key: TopicIdPartition, work: Work) -> Result<Appended, ProduceError> {
     let pending = match ready_partition(&shard, &key, &work) {
         Some(partition) => append_now(&shard, partition, work)?,
@@ -52,18 +55,19 @@ pub async fn append(shard: Rc<Shard>, key: TopicIdPartition, work: Work) -> Resu
     pending.acknowledged(&shard).await
 }
 
-/// The partition, if this shard has it open, and the records need neither the schema registry nor a coordinator.
+/// The partition, if this shard has it open, and the records wait neither for its disk, nor for the schema registry or a coordinator.
 pub fn ready_partition(shard: &Shard, key: &TopicIdPartition, work: &Work) -> Option<Rc<Partition>> {
     let is_plain = matches!(transactional_producer(&work.records), Ok(None));
     shard
         .partition_now(key)
-        .filter(|partition| is_plain && !partition.checks_schema_ids())
+        .filter(|partition| is_plain && !partition.checks_schema_ids() && partition.log.admits_at_once())
 }
 
 /// Appends to the result of [`ready_partition`].
 pub fn append_now(shard: &Shard, partition: Rc<Partition>, work: Work) -> Result<Pending, ProduceError> {
     check(shard, &partition, &work)?;
-    store(shard, partition, work, None)
+    let backlog = partition.log.backlog(work.records.len());
+    store(shard, partition, work, None, backlog)
 }
 
 /// Rejects the records for every cause that [`Pending::acknowledged`] would find and that exists already. Otherwise each retry of the
@@ -92,6 +96,7 @@ fn store(
     partition: Rc<Partition>,
     work: Work,
     validated: Option<&BatchInfo>,
+    backlog: Backlog,
 ) -> Result<Pending, ProduceError> {
     let appended = partition
         .append_validated(work.records, validated, Origin::Client)
@@ -102,6 +107,7 @@ fn store(
     Ok(Pending {
         partition,
         appended,
+        backlog: Cell::new(backlog),
         acks: work.acks,
         timeout: work.timeout,
     })
@@ -115,6 +121,14 @@ async fn append_after_waits(
     let partition = shard.partition(&key).await.map_err(ProduceError::Unavailable)?;
     check(shard, &partition, &work)?;
     let records = &work.records;
+    // Before the other waits, whose results hold only until the next one.
+    let admitted = match partition.log.admits_at_once() {
+        true => None,
+        false => {
+            let connection = work.client.map_or(u64::MAX, |client| client.0);
+            Some(partition.log.admitted(connection, records.len()).await)
+        }
+    };
     let validated = match work.client {
         Some(client) if partition.checks_schema_ids() => {
             partition.check_writable(records)?;
@@ -138,7 +152,8 @@ async fn append_after_waits(
         }
         return Err(error);
     }
-    store(shard, partition.clone(), work, validated.as_ref())
+    let backlog = admitted.unwrap_or_else(|| partition.log.backlog(records.len()));
+    store(shard, partition.clone(), work, validated.as_ref(), backlog)
 }
 
 impl Pending {
@@ -146,14 +161,11 @@ impl Pending {
     pub async fn acknowledged(&self, shard: &Shard) -> Result<Appended, ProduceError> {
         let (partition, end) = (&self.partition, self.appended.commit_offset());
         if self.acks == ACKS_NONE {
-            partition.commit_unawaited();
-            if partition.log.is_over_budget() {
-                let committed = partition.commit(end).await;
-                committed.inspect_err(|_| shard.disk_failed(partition))?;
-            }
+            partition.commit_unawaited(self.backlog.take());
         } else {
             let began = reactor::now();
             let committed = partition.commit(end).await;
+            drop(self.backlog.take());
             if committed.is_err() && !partition.leads() {
                 return Err(ProduceError::Deposed); // the records were truncated, which is no disk failure
             }

@@ -3,6 +3,7 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
+use engine::journal::Backlog;
 use engine::log::{DiskFault, Prefer, ReadError, ReadFrom, ReadSlice};
 use types::Offset;
 
@@ -22,20 +23,23 @@ impl Partition {
     }
 
     /// Commits records that no caller waits for (acks=0). One task per partition is enough for all such
-    /// producers.
-    pub fn commit_unawaited(self: &Rc<Partition>) {
-        if self.committing_unawaited.replace(true) {
-            return;
+    /// producers. It keeps their `backlog` until they are durable.
+    pub fn commit_unawaited(self: &Rc<Partition>, backlog: Backlog) {
+        let mut unawaited = self.unawaited.borrow_mut();
+        if let Some(earlier) = &mut *unawaited {
+            return earlier.merge(backlog);
         }
+        *unawaited = Some(backlog);
         let partition = self.clone();
         let until_all_is_durable = async move {
             while partition.log.committed_offset() < partition.log.end_offset() {
+                let _backlog = partition.unawaited.replace(Some(Backlog::default()));
                 if let Err(fault) = partition.commit(partition.log.end_offset()).await {
                     tracing::error!(topic = %partition.topic, partition = partition.id.partition.0, %fault, "cannot commit records");
                     break;
                 }
             }
-            partition.committing_unawaited.set(false);
+            partition.unawaited.take();
         };
         reactor::spawn(until_all_is_durable).detach();
     }

@@ -10,6 +10,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use config::TopicConfig;
+use engine::journal::Backlog;
 use engine::log::{Log, OpenState, RemotePart};
 use engine::replica::{FetchPosition, Leader};
 use node::log_dirs::{ClosedPartition, DirIndex, LastState};
@@ -74,7 +75,8 @@ pub struct Partition {
     /// flight.
     pub(super) unreadable: RefCell<VecDeque<(Offset, i64)>>,
     pub(super) max_decompressed_bytes: usize,
-    pub(super) committing_unawaited: Cell<bool>,
+    /// Records of `acks=0` that wait for their commit to begin. `None` while no task commits such records.
+    pub(super) unawaited: RefCell<Option<Backlog>>,
     pub(super) role: RefCell<Role>,
     /// See [`super::RoleFacts::min_insync_max`].
     pub(super) min_insync_max: Cell<usize>,
@@ -147,7 +149,7 @@ impl Partition {
             page_reads: PageReads::default(),
             unreadable: RefCell::default(),
             max_decompressed_bytes,
-            committing_unawaited: Cell::new(false),
+            unawaited: RefCell::default(),
             role: RefCell::new(Role::Follower),
             min_insync_max: Cell::new(usize::MAX),
             takes_writes: Cell::new(false),

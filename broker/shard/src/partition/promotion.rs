@@ -7,6 +7,7 @@ use std::rc::Rc;
 
 use config::MirrorPhase;
 use engine::batch::{Batch, BatchHeader, BatchProducer};
+use engine::journal::Backlog;
 use engine::planted::{self, Bug};
 use types::{ErrorCode, LeaderEpoch, ProducerId};
 
@@ -80,7 +81,7 @@ impl Partition {
         let end = self.log.end_offset();
         let aborted = self.abort_transactions_before(leader_epoch);
         if self.log.end_offset() > end {
-            self.commit_unawaited();
+            self.commit_unawaited(Backlog::default());
         }
         if let Err(error) = aborted {
             tracing::debug!(topic = %self.topic, partition = self.id.partition.0, %error, "cannot abort the source's transactions yet");

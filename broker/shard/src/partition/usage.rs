@@ -137,7 +137,7 @@ impl Partition {
             && self.acknowledgements.is_empty()
             && self.log.fault().is_none()
             && !self.log.has_suspect()
-            && !self.committing_unawaited.get()
+            && self.unawaited.borrow().is_none()
             && !self.watchers.borrow().has_waiting_fetch()
     }
 
