@@ -31,8 +31,8 @@ pub enum JournalError {
     NotReplayed { path: PathBuf },
     /// The journal is on another disk, and that disk does not have it as the log directory knows it.
     #[error(
-        "the journal {} {problem}, and may have had acknowledged records: mount its disk there again. To start without these records, \
-         create the file {}",
+        "the journal {} {problem}, and may have had acknowledged records: mount its disk there again, or set ringlog.journal.dir to the \
+         directory that has it now. To start without these records, create the file {}",
         dir.display(),
         lost.display()
     )]
