@@ -1,15 +1,16 @@
 """Several log directories: placement of partitions, moves, and a lost directory."""
 
+import shutil
 import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-from broker import TARGET, StartFailed
+from broker import RINGLOG, TARGET, StartFailed
 from storage import admin, consume, describe, metric, produce
 from store import Etcd
-from suite import TIMEOUT_SECONDS, Skip, wait_until
+from suite import TIMEOUT_SECONDS, Skip, command, wait_until
 
 COUNT = 6
 
@@ -80,6 +81,31 @@ def first_may_go(t, etcd):
         produce(broker, "spread", partition, content(partition))
     goes_offline_alone(broker, broker.dirs[0], end=broker.kill)
     broker.stop()
+
+
+def journals_of_replaced_directories(t):
+    broker = t.broker({"num.partitions": "1"}, start=False)
+    broker.dirs, journals = [broker.home / name for name in ["first", "second", "third"]], broker.home / "journals"
+    broker.settings |= {"log.dirs": ",".join(map(str, broker.dirs)), "ringlog.journal.dir": str(journals)}
+    broker.start()
+    for topic in ["stays", "returns", "deleted"]:
+        produce(broker, topic, 0, [f"record of {topic}"])
+    broker.kill()
+    returning, replaced = places(broker, "returns")[0], places(broker, "deleted")[0]
+    for dir in [returning, replaced]:  # an unmounted disk and a new one look the same
+        dir.rename(f"{dir}-away")
+        dir.mkdir()
+    command([RINGLOG, "topic", "delete", "deleted", "--yes", "--bootstrap", broker.start().bootstrap])
+    wait_until(lambda: "erased an unused journal" in broker.output(), "the erasure")
+    assert broker.stop() == 0
+    left = b"".join(file.read_bytes() for file in journals.glob("*/*"))
+    assert b"record of returns" in left and b"record of deleted" not in left
+    for dir in [returning, replaced]:
+        shutil.rmtree(dir)
+        dir.with_name(f"{dir.name}-away").rename(dir)
+    assert consume(broker.start(), "returns", 0) == ["record of returns"]
+    assert metric(broker, "offline_log_directories") == 0
+    assert broker.stop() == 0 and not any(journals.iterdir())
 
 
 def run(t):
@@ -249,6 +275,9 @@ def run(t):
             aside.rename(away)
         broker.start()
         is_served(broker, "spread", range(COUNT))
+
+    with t.case("the journal of a directory that is gone is erased only when its topics are deleted"):
+        journals_of_replaced_directories(t)
 
     with t.case("with the metadata in etcd, only the first directory goes offline if it fails"):
         broker.stop()

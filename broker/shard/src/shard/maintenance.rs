@@ -10,7 +10,7 @@ use engine::planted::{self, Bug};
 use types::Timestamp;
 
 use super::log_directory::{erase_old_journals, open_journal};
-use super::{Shard, ShardId, failed_logs, files, idle, strays};
+use super::{Shard, ShardId, failed_logs, files, idle, orphan_journals, strays};
 use crate::partition::Partition;
 use crate::replication::damage;
 
@@ -40,6 +40,7 @@ pub fn start(shard: &Rc<Shard>) {
         for directory in shard.directories() {
             reactor::spawn(erase_old_journals(shard.clone(), directory.index())).detach();
         }
+        reactor::spawn(orphan_journals::erase_when_unneeded(shard.clone())).detach();
         reactor::spawn(strays::delete_former_replicas(shard.clone())).detach();
     }
     if shard.node.config.log.cleaner_enabled {

@@ -22,6 +22,7 @@ mod move_pace;
 mod moving;
 mod open_queue;
 mod opening;
+mod orphan_journals;
 mod partitions;
 mod quota;
 mod recently_fenced;

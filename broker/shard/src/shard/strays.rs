@@ -73,12 +73,7 @@ pub(super) async fn delete_former_replicas(shard: Rc<Shard>) {
 
 async fn judge(shard: &Shard, dir: DirIndex, stray: &Stray) -> Verdict {
     let (image, own) = (shard.image(), shard.node.id);
-    // Before this process is active, the image may be an old one.
-    let epoch = shard.node.session.broker_epoch();
-    if !image
-        .broker(own)
-        .is_some_and(|broker| Some(broker.epoch) == epoch && broker.is_active())
-    {
+    if !has_current_image(shard) {
         return Verdict::AwaitImage;
     }
     let topic = image
@@ -103,9 +98,16 @@ async fn judge(shard: &Shard, dir: DirIndex, stray: &Stray) -> Verdict {
     }
 }
 
+/// Before this process is active, the image may be an old one.
+pub(super) fn has_current_image(shard: &Shard) -> bool {
+    let (image, epoch) = (shard.image(), shard.node.session.broker_epoch());
+    let own = image.broker(shard.node.id);
+    own.is_some_and(|broker| Some(broker.epoch) == epoch && broker.is_active())
+}
+
 /// Whether the partition is complete without the stray of broker `own`. A replica that is being added does not count: it may need the
 /// stray's space.
-fn is_replaced(own: BrokerId, partition: &PartitionImage) -> bool {
+pub(super) fn is_replaced(own: BrokerId, partition: &PartitionImage) -> bool {
     let replicas = partition.replicas.iter();
     let mut original = replicas.filter(|replica| !partition.adding_replicas.contains(replica));
     partition.leader.is_some()
