@@ -15,6 +15,7 @@ use node::cluster::connection_pool::Purpose;
 use types::{BrokerId, ErrorCode, TopicIdPartition};
 
 use crate::partition::Origin;
+use crate::partition::admission::check_replicas;
 use crate::shard::{RemoteLeader, Shard, scatter, topic_config};
 
 /// Kafka's default of `request.timeout.ms`.
@@ -87,9 +88,7 @@ impl Destination {
 /// Runs on the shard that owns the partition.
 async fn append_here(shard: Rc<Shard>, key: TopicIdPartition, records: BytesMut) -> Result<(), ErrorCode> {
     let partition = shard.led_partition_to_write(&key).await?;
-    partition
-        .check_in_sync()
-        .map_err(|_| ErrorCode::NotEnoughReplicas)?;
+    check_replicas(&shard, &partition).map_err(|error| error.code())?;
     if shard.node.log_dirs.get(partition.dir()).is_full() {
         return Err(ErrorCode::KafkaStorageError);
     }
