@@ -102,6 +102,8 @@ fn floods(leaders: &Leaders) -> Vec<(&'static str, Flood)> {
         ("acks=1", records(1, 10, 15_000, Read)),
         ("acks=all", records(-1, 10, 15_000, Read)),
         ("abandoned records", records(1, 4, 15_000, Abandoned)),
+        ("acks=0", records(0, 10, 15_000, Read)),
+        ("acks=0 with large batches", records(0, 4, 60_000, Read)),
     ]
 }
 
