@@ -275,7 +275,9 @@ fn has_journal_name(dir: &Path) -> bool {
 fn delete(dir: &Path) -> Result<(), JournalError> {
     let _locked = disk::lock(dir).map_err(failed(dir, "lock"))?;
     remove_files(dir)?;
-    disk::remove_dir_all(dir).map_err(failed(dir, "remove"))
+    // Synced, or a power cut could restore the journal after its location is forgotten.
+    let removed = disk::remove_dir_all(dir).and_then(|()| dir.parent().map_or(Ok(()), disk::sync_dir));
+    removed.map_err(failed(dir, "remove"))
 }
 
 /// Removes the files that have records.

@@ -157,6 +157,27 @@ fn a_stop_ends_while_the_disk_of_the_journal_hangs() {
     });
 }
 
+/// Breaks in production: a power cut after a clean stop restores a journal. Nothing links to it, so it keeps deleted records for ever.
+#[test]
+fn a_deleted_journal_does_not_return() {
+    for seed in 0..20 {
+        let machine = SimDisk::new();
+        let cut = sim::run(&machine, SimConfig::new(seed), async {
+            let opened = start().await;
+            produce_to_all(&opened).await;
+            for (logs, log) in opened {
+                log.close().await.unwrap();
+                logs.close().await.unwrap();
+            }
+            machine.halt(Halt::PowerCut);
+        });
+        assert_eq!(cut.unwrap(), Outcome::PowerCut);
+        let list = async { disk::read_dir(Path::new(JOURNAL_DISK)).unwrap() };
+        let left = sim::run(&machine, SimConfig::new(seed), list);
+        assert_eq!(left.unwrap(), Outcome::Done(Vec::new()), "seed {seed}");
+    }
+}
+
 /// Breaks in production: a second fsync succeeds although the kernel has dropped the pages, and the broker reports the records as saved.
 #[test]
 pub fn nothing_is_synced_again_after_a_failed_fsync_of_the_logs() {
