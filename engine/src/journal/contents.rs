@@ -93,6 +93,11 @@ impl Contents {
         self.frames.len() as u64
     }
 
+    /// 0 if there is no frame.
+    pub(super) fn newest_sequence(&self) -> u64 {
+        self.frames.last().map_or(0, |found| found.frame.header.sequence)
+    }
+
     /// Reads the frames again, and visits their entries in order. Skips resets, and the entries that these have invalidated.
     pub(super) fn for_each_entry(
         &self,
@@ -165,7 +170,6 @@ impl Contents {
 
     /// The newest frame that is known to have been on stable storage, with all frames before it.
     fn durable_sequence(&self) -> u64 {
-        let newest = self.frames.last().map_or(0, |found| found.frame.header.sequence);
         let mut last_frames = self.frames.iter().rev().take(IN_FLIGHT_MAX as usize);
         let stated = last_frames.find_map(|Found { file, frame }| {
             let mut trailer = [0; TRAILER_BYTES];
@@ -174,7 +178,7 @@ impl Contents {
             source.file.read_exact_at(&mut trailer, position).ok()?;
             frame.header.parse_trailer(&trailer)
         });
-        stated.unwrap_or(newest.saturating_sub(IN_FLIGHT_MAX))
+        stated.unwrap_or(self.newest_sequence().saturating_sub(IN_FLIGHT_MAX))
     }
 
     /// Collects the frames of the next file, and the resets and receipts in them.

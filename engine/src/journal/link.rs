@@ -8,6 +8,7 @@
 //! | no link | delete the journal | it had no frame yet, or synced segments have all |
 //! | the same id, a count that is not below the link's, and all files | replay, remove the link, delete the journal | |
 //! | the same, but the journal is read-only or [not ours](Origin) | replay, remove the link | its owner still finds it |
+//! | an earlier copy in the configured directory, and our journal at its location | replay ours | |
 //! | a journal whose files were erased, see `orphan` | remove the link | no partition needed its entries |
 //! | no journal, another id, a lower count, or a missing file | refuse to start, name the remedy | the real journal may come back |
 //! | the same, with the file `lost` | replay the files that are left, report lost frames, delete nothing | replicas compare their logs |
@@ -109,6 +110,7 @@ impl JournalPaths<'_> {
             return Ok(Found::default());
         };
         let dir = self.expected_dir()?.unwrap_or_default();
+        let dir = self.newer_original(&link, &dir).unwrap_or(dir);
         let checked = self.check(&link, &dir);
         if !self.may_lose() {
             let found = checked?;
@@ -120,6 +122,20 @@ impl JournalPaths<'_> {
         let is_readable = |dir: &PathBuf| Contents::read(dir, &mut Receipts::new()).is_ok();
         let usable = checked.ok().filter(|found| found.dir.iter().all(is_readable));
         Ok(usable.unwrap_or(Found::NOTHING_LEFT))
+    }
+
+    /// The journal at the stored location, if this log directory has written it and `copy` lacks some of its frames. A copy from after the
+    /// last checkpoint matches the link, so only the frames show that it is outdated.
+    fn newer_original(self, link: &[u8], copy: &Path) -> Option<PathBuf> {
+        let dir = self.location().ok()?.filter(|dir| dir != copy)?;
+        let is_ours = Origin::read(&dir).ok()??.is_creator(self) && !has_user(&dir);
+        // With a higher count, this log directory may be a snapshot, and `copy` the journal from the same moment.
+        let is_of_link = disk::read(&dir.join(PROGRESS)).ok()? == link;
+        let completeness = |dir: &Path| {
+            let contents = Contents::read(&self.check(link, dir).ok()?.dir?, &mut Receipts::new()).ok()?;
+            Some((contents.newest_sequence(), contents.gaps().lost_count == 0))
+        };
+        (is_ours && is_of_link && completeness(&dir) > completeness(copy)).then_some(dir)
     }
 
     /// Fails unless `dir` is the journal of the link, or a part of it.

@@ -158,6 +158,30 @@ fn a_journal_is_found_by_its_id_at_another_path() {
     }
 }
 
+/// Breaks in production: an operator copies the journals to a new disk while the broker runs, the broker is killed, and its next start
+/// takes the copy.
+#[test]
+fn an_earlier_copy_does_not_hide_the_journal() {
+    for problem in ["lacks the last frame", "is outdated", "is empty"] {
+        for may_lose in [false, true] {
+            let crashed = crash();
+            let root = crashed.home.path().join("new disk");
+            let copy = root.join(crashed.journal.file_name().unwrap());
+            match problem {
+                "is empty" => fs::create_dir_all(&copy).unwrap(),
+                _ => copy_dir(&crashed.home.path().join("snapshot"), &copy),
+            }
+            if problem == "lacks the last frame" {
+                fs::copy(crashed.journal.join("progress"), copy.join("progress")).unwrap();
+            }
+            if may_lose {
+                fs::write(crashed.lost(), "").unwrap();
+            }
+            assert_eq!(end_after_start(&crashed.log_dir, Some(&root)), 3, "{problem}");
+        }
+    }
+}
+
 /// Breaks in production: an operator tries the start on a copy first, and the original loses its acknowledged records.
 #[test]
 fn a_start_on_a_copy_leaves_the_journal_of_the_original() {
