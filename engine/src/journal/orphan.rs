@@ -7,6 +7,7 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
+use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
@@ -15,6 +16,7 @@ use types::TopicIdPartition;
 
 use super::contents::{Contents, Receipts, journal_files};
 use super::error::JournalError;
+use super::file_list::missing_files;
 use super::link::{DIR_PREFIX, JournalPaths, failed, has_user, read_if_there, remove_files};
 use super::origin::Origin;
 
@@ -64,9 +66,13 @@ impl Orphan {
         Ok(orphans.collect())
     }
 
-    /// The partitions with entries that a replay would read. Fails if a process uses the journal.
+    /// The partitions with entries that a replay would read. Fails if a process uses the journal, or if a needed file is missing.
     pub fn partitions(&self) -> Result<BTreeSet<TopicIdPartition>, JournalError> {
         let _locked = disk::lock(&self.dir).map_err(failed(&self.dir, "lock"))?;
+        let is_given_up = self.is_left || is_erased(&self.dir);
+        if let Some(path) = missing_files(&self.dir)?.first().filter(|_| !is_given_up) {
+            return Err(JournalError::io(path, "open", io::ErrorKind::NotFound.into()));
+        }
         let mut partitions = BTreeSet::new();
         Contents::read(&self.dir, &mut Receipts::new())?.for_each_entry(|_, entry| {
             partitions.insert(entry.header.partition);
@@ -92,8 +98,8 @@ pub(super) fn is_erased(dir: &Path) -> bool {
     disk::exists(&dir.join(ERASED))
 }
 
-/// Records that the log directory has owned the journal in `dir`. Otherwise that could be the journal of the directory's original, or of
-/// its state before a restore, and would never be erased.
+/// Records that the log directory has owned the journal in `dir`. Without this note the journal is never erased: the log directory
+/// could be a copy or a restored backup, whose original still needs it.
 pub(super) fn note_left(log_dir: &Path, dir: &Path) {
     let (path, name) = (log_dir.join(LEFT_JOURNALS), dir.file_name().unwrap_or_default());
     let noted = read_if_there(&path).and_then(|before| {

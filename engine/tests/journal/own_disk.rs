@@ -353,3 +353,15 @@ fn an_orphan_is_erased_only_while_its_directory_is_gone() {
     assert_eq!(end_after_start(&away, Some(&crashed.root)), 2);
     assert!(is_empty(&crashed.root));
 }
+
+/// Breaks in production: a journal is erased because the entries that are needed are in a file that it lacks. Its directory returns, and
+/// reports no loss.
+#[test]
+fn the_partitions_of_an_incomplete_orphan_are_unknown() {
+    let crashed = crash_after(20, true);
+    fs::remove_file(crashed.journal.join(format::file_name(1))).unwrap();
+    assert!(crashed.orphans(&[])[0].partitions().is_err());
+    fs::write(crashed.lost(), "").unwrap();
+    assert!(has_lost_frames(&crashed.log_dir));
+    assert!(crashed.orphans(&[&crashed.log_dir])[0].partitions().is_ok());
+}
