@@ -99,7 +99,8 @@ impl LogDirectory {
         }
     }
 
-    pub(super) fn has_read_only_journal_disk(&self) -> bool {
+    /// Whether the disk of the journals serves only the replay.
+    pub fn has_read_only_journal_disk(&self) -> bool {
         self.journal_disk.as_ref().is_some_and(|disk| disk.is_read_only)
     }
 

@@ -242,11 +242,11 @@ impl LogDirs {
         }
     }
 
-    /// From now on, every directory also depends on the disk of `ringlog.journal.dir`. A read-only one serves only the replay. Blocking.
+    /// From now on, every directory also depends on the disk of `ringlog.journal.dir`. A read-only one serves only the replay.
     pub fn add_journal_disk(&self, path: &Path) {
-        let disk = Disk::new(std::path::absolute(path).unwrap_or_else(|_| path.to_owned()));
-        if !disk.is_read_only() {
-            self.journal_disk.get_or_init(|| disk);
+        let mut directories = self.dirs.iter().filter_map(LogDir::directory);
+        if !directories.any(|directory| directory.has_read_only_journal_disk()) {
+            self.journal_disk.get_or_init(|| Disk::new(path.to_owned()));
         }
     }
 
@@ -387,7 +387,7 @@ mod tests {
     fn every_directory_depends_on_its_own_disk_and_on_that_of_the_journals() {
         let online = |path: &str, number| LogDir::online(path.into(), id(number), None);
         let dirs = LogDirs::new(vec![online("/a", 1000), online("/b", 1001), online("/c", 1002)]);
-        dirs.journal_disk.get_or_init(|| Disk::new("/journals".into()));
+        dirs.add_journal_disk(Path::new("/journals"));
         let disks: Vec<&Disk> = dirs.disks().collect();
         let paths = || Vec::from_iter(dirs.disks().filter_map(|disk| disk.path().to_str()));
         let (full, error) = (

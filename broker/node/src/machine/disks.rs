@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use reactor::disk::Space;
-use reactor::{File, OpenMode};
 
 const PROBE_FILE: &str = "ringlog-probe";
 
@@ -45,13 +44,6 @@ impl Disk {
     /// The file whose fsyncs measure the disk.
     pub fn probe_path(&self) -> PathBuf {
         self.path.join(PROBE_FILE)
-    }
-
-    /// Blocking.
-    pub(crate) fn is_read_only(&self) -> bool {
-        let path = self.probe_path();
-        let probed = File::open(&path, OpenMode::Create).and_then(|_| reactor::disk::remove_file(&path));
-        probed.is_err_and(|error| error.kind() == std::io::ErrorKind::ReadOnlyFilesystem)
     }
 
     /// Warns if an fsync makes nothing durable here. Blocking.
