@@ -28,6 +28,7 @@ const ROUND: &[(&str, u64)] = &[
     ("shares", 20),
     ("registry", 20),
     ("churn", 1),
+    ("floods", 8),
     ("tiered", 10),
     ("restore", 10),
     ("mirror", 8),
