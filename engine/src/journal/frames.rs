@@ -35,7 +35,8 @@ const ALLOWANCE_BYTES: usize = CONCURRENT_BYTES_MIN / 2;
 
 pub(super) struct Frames {
     pub(super) files: Files,
-    /// Groups to write, oldest first. The last one still takes entries. Bounded by [`super::admission`].
+    /// Groups to write, oldest first. The last one still takes entries. Producers need [`super::admission`], and all other
+    /// writers wait for their commits.
     groups: VecDeque<Waiting>,
     open: OpenSequence,
     outboxes: Vec<Arc<Outbox>>,
@@ -207,7 +208,7 @@ impl Frames {
             group.bytes += bytes;
             self.backlog_bytes += bytes as u64;
             let is_usual = group.bytes_max == config.group_bytes_max && group.bytes <= group.bytes_max;
-            // An entry within an allowance cannot tell that it has company, so that must be known for the next writes.
+            // Entries within an allowance do not renew `writes_in_company`. So they take the lock again well before it has run out.
             let is_open = is_usual && self.writes_in_company > WRITES_IN_COMPANY / 2;
             self.open.set(is_open.then_some(sequence));
             sequence
@@ -422,7 +423,7 @@ impl Frames {
         assert!(self.may_rewind());
         self.replay_from = self.next_sequence;
         self.files.release(self.replay_from);
-        self.brake.release(self.replay_from);
+        self.brake.release(now(), self.replay_from);
         self.files.rewind();
         if !planted::is(Bug::RewoundWithLargeFrame) {
             self.written_alone = self.next_sequence;

@@ -11,7 +11,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use reactor::sync::Notify;
 
-use super::checkpoint::Waited;
 use super::config::JournalConfig;
 use super::error::{JournalError, JournalFault};
 use super::format::{EntryHeader, EntryKind, FRAME_HEADER_BYTES, entry_bytes, frame_bytes};
@@ -133,12 +132,12 @@ impl Journal {
         frame_bytes(payload) <= self.ring().frame_bytes_max
     }
 
-    /// Whether the ring fills up while its checkpoint waits for other shards. One of them may be blocked, so this shard's logs sync
-    /// their own segments meanwhile.
+    /// Whether the ring fills up while its checkpoint waits for other shards, or is slowed down by a blocked one. This shard's logs then
+    /// sync their own segments.
     pub(crate) fn is_held_up(&self) -> bool {
         let ring = self.ring();
-        let waits = || ring.rounds.waits_for_others(&self.member.seat);
-        (ring.is_nearly_full() && waits().is_some() || ring.is_slowed_down() && waits() == Some(Waited::Long))
+        (ring.is_nearly_full() && ring.rounds.waits_for_others(&self.member.seat)
+            || ring.is_slowed_down() && ring.rounds.has_blocked_shard(reactor::now()))
             && !planted::is(Bug::BlockedShardFillsJournal)
     }
 

@@ -58,7 +58,7 @@ impl Body<'_> {
 pub(super) struct Outbox {
     open: OpenSequence,
     allowance_bytes: usize,
-    /// The oldest first.
+    /// One parcel for each group with entries of the shard, the oldest first.
     parcels: OwnCacheLine<Mutex<VecDeque<Parcel>>>,
     /// Wakes the task that wakes the shard's commits. So a frame costs the writer one wake-up for each shard.
     pub(super) relay: OnceLock<Waker>,

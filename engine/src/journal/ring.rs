@@ -1,7 +1,8 @@
 //! The journal of a log directory as all shards share it: its files, its group commit, its checkpoints and the load of its disk.
 //!
-//! A shard takes the lock of the frames only to open a group or to reserve room in it (`outbox`). The ring's tasks write the frames, and
-//! wake each shard once for each frame that has its entries. Nothing here waits for a shard, except the end of a checkpoint.
+//! A shard takes the lock of the frames to open a group, to reserve room in it, and for a receipt (`outbox`). The ring's tasks write
+//! the frames, and wake each shard once for each frame that has its entries.
+//! Nothing here waits for a shard, except the end of a checkpoint.
 
 use std::io;
 use std::path::Path;

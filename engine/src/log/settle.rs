@@ -4,8 +4,8 @@
 use std::io;
 use std::rc::Rc;
 
-use reactor::BLOCK_BYTES;
 use reactor::disk::PIECE_BYTES;
+use reactor::{BLOCK_BYTES, Task};
 
 use super::fault::is_shortage;
 use super::handle::Inner;
@@ -188,19 +188,16 @@ impl State {
         let Some(port) = self.journal.as_ref().filter(|_| bytes >= WRITEBACK_BYTES) else {
             return;
         };
-        if bytes >= WRITEBACK_DUE_BYTES {
-            // Only a hint: the sync reports any error.
-            let _hint = file.start_writeback(from, bytes);
-        } else if self
-            .active
-            .write_back
-            .as_ref()
-            .is_none_or(|task| task.is_finished())
-        {
-            let (file, journal) = (file.clone(), port.journal.clone());
+        let is_free = |task: &Option<Task<()>>| task.as_ref().is_none_or(Task::is_finished);
+        let (file, journal) = (file.clone(), port.journal.clone());
+        if bytes >= WRITEBACK_DUE_BYTES && is_free(&self.active.due_write_back) {
+            // On a helper, because the call blocks while the disk's queue is full. It is only a hint: the sync reports any error.
+            let begun = reactor::background_low_priority(move || drop(file.start_writeback(from, bytes)));
+            self.active.due_write_back = Some(reactor::spawn(begun));
+        } else if bytes < WRITEBACK_DUE_BYTES && is_free(&self.active.write_back) {
             self.active.write_back = Some(reactor::spawn(async move {
                 if let Err(error) = file.write_back(from..to).await {
-                    journal.ring().fail_with_directory("write back", error);
+                    journal.give_up("write back", error);
                 }
             }));
         } else {

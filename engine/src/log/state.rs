@@ -59,6 +59,8 @@ pub(crate) struct ActiveSegment {
     pub(crate) handed_to_disk: u64,
     /// The last write-back that waits for its turns.
     pub(crate) write_back: Option<Task<()>>,
+    /// Begins the write-back of bytes that can wait for no turn at the disk.
+    pub(crate) due_write_back: Option<Task<()>>,
     /// The segment became due to close during a direct write, or while it is reused.
     pub(crate) is_roll_due: bool,
     /// When a reader last needed records from the file because the tail no longer had them.
@@ -88,6 +90,7 @@ impl ActiveSegment {
             aided_bytes: 0,
             handed_to_disk: segment.size_bytes,
             write_back: None,
+            due_write_back: None,
             is_roll_due: false,
             read_behind_tail: None,
             reused: None,

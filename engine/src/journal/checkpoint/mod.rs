@@ -20,4 +20,4 @@ mod rounds;
 pub(super) use brake::Brake;
 pub(super) use part::run as run_parts;
 pub(super) use round::run;
-pub(super) use rounds::{Rounds, Seat, Waited};
+pub(super) use rounds::{Rounds, Seat};

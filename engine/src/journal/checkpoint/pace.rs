@@ -36,7 +36,7 @@ impl Frames {
     }
 
     pub(super) fn end_checkpoint(&mut self) {
-        self.brake.release(self.replay_from);
+        self.brake.release(reactor::now(), self.replay_from);
         self.is_braked = false;
     }
 }

@@ -1,5 +1,6 @@
 //! A shard's part of a checkpoint. Only its own shard may touch a log.
 
+use std::pin::pin;
 use std::rc::{Rc, Weak};
 use std::slice::Iter;
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use reactor::disk::{OPERATION_BYTES, PIECE_BYTES};
 use super::pace::Pace;
 use super::rescue::{rescue, rescue_after_failure};
 use super::round::on_helper;
-use super::rounds::Round;
+use super::rounds::{ALIVE_EVERY, Round};
 use crate::journal::member::Member;
 use crate::log::flush::{self, Flush, FlushError};
 use crate::log::handle::Inner as LogInner;
@@ -30,7 +31,12 @@ pub(in crate::journal) async fn run(member: Rc<Member>) {
     let parts = reactor::spawn(async move {
         while !own.has_ended() {
             match own.ring.rounds.begin_part(&own.seat) {
-                Some(round) => take_part(&own, round).await,
+                Some(round) => {
+                    let mut part = pin!(take_part(&own, round));
+                    while reactor::timeout(ALIVE_EVERY, &mut part).await.is_err() {
+                        own.ring.rounds.note_alive(&own.seat, reactor::now());
+                    }
+                }
                 None => own.seat.wakeup.wait().await,
             }
         }

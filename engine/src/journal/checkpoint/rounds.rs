@@ -16,8 +16,10 @@ use crate::planted::{self, Bug};
 
 /// Logs that are handed in wait this long for those of other shards. Their own syncs wait meanwhile, and another shard may be blocked.
 const GATHER_MAX: Duration = Duration::from_millis(100);
-/// Shards that work end their parts closer together than this, or than the time of a part. A guess.
-const APART_MAX: Duration = Duration::from_millis(250);
+/// A shard reports this often that it works on its part.
+pub(super) const ALIVE_EVERY: Duration = Duration::from_millis(100);
+/// A shard that has not reported for so long is probably blocked in a system call.
+const BLOCKED_AFTER: Duration = Duration::from_millis(300);
 
 #[derive(Default)]
 pub(in crate::journal) struct Rounds {
@@ -64,8 +66,8 @@ pub(in crate::journal) struct Seat {
 struct SeatState {
     wakeup: Arc<Wakeup>,
     phase: Phase,
-    /// The end of its last part.
-    finished: Instant,
+    /// The last sign that the shard works on its part, or the start of the checkpoint.
+    alive: Instant,
     oldest: u64,
     has_left: bool,
 }
@@ -80,14 +82,6 @@ enum Phase {
     Finishing,
     /// The shard takes part in no further checkpoint.
     Retired,
-}
-
-/// How long a checkpoint has waited for another shard.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::journal) enum Waited {
-    Briefly,
-    /// That shard may be blocked.
-    Long,
 }
 
 /// The logs of one shard that the ring's task syncs.
@@ -121,7 +115,7 @@ impl Rounds {
         state.seats.push(SeatState {
             wakeup: wakeup.clone(),
             phase: Phase::Idle,
-            finished: Instant::default(),
+            alive: Instant::default(),
             oldest: match planted::is(Bug::JoinedShardIgnored) {
                 true => u64::MAX,
                 false => sequence_to_come,
@@ -177,7 +171,7 @@ impl Rounds {
     }
 
     /// Whether the running checkpoint waits for another shard: this one has no part in it any more, or another has not begun its part.
-    pub(in crate::journal) fn waits_for_others(&self, seat: &Seat) -> Option<Waited> {
+    pub(in crate::journal) fn waits_for_others(&self, seat: &Seat) -> bool {
         let state = lock(&self.state);
         let is_done = state.seats[seat.index].phase == Phase::Idle;
         let mut others = state
@@ -185,14 +179,25 @@ impl Rounds {
             .iter()
             .enumerate()
             .filter(|(index, _)| *index != seat.index);
-        let waits = others.any(|(_, other)| match other.phase {
+        others.any(|(_, other)| match other.phase {
             Phase::Due => true,
             Phase::Syncing | Phase::Finishing => is_done,
             Phase::Idle | Phase::Retired => false,
-        });
-        let since = state.round.began.max(state.seats[seat.index].finished);
-        let is_long = || reactor::now() > since + APART_MAX.max(since.saturating_since(state.round.began));
-        waits.then(|| if is_long() { Waited::Long } else { Waited::Briefly })
+        })
+    }
+
+    /// Whether the running checkpoint waits for a shard that does not work on its part.
+    pub(in crate::journal) fn has_blocked_shard(&self, now: Instant) -> bool {
+        let state = lock(&self.state);
+        let mut busy = state
+            .seats
+            .iter()
+            .filter(|seat| !matches!(seat.phase, Phase::Idle | Phase::Retired));
+        busy.any(|seat| seat.alive + BLOCKED_AFTER < now)
+    }
+
+    pub(super) fn note_alive(&self, seat: &Seat, now: Instant) {
+        lock(&self.state).seats[seat.index].alive = now;
     }
 
     pub(in crate::journal) fn ended_count(&self) -> u64 {
@@ -221,7 +226,7 @@ impl Rounds {
         let mut state = lock(&self.state);
         let mut shard_count = 0;
         for seat in state.seats.iter_mut().filter(|seat| seat.phase == Phase::Idle) {
-            seat.phase = Phase::Due;
+            (seat.phase, seat.alive) = (Phase::Due, began);
             shard_count += 1;
         }
         let round = Round {
@@ -277,7 +282,7 @@ impl Rounds {
         let mut state = lock(&self.state);
         state.has_logs |= has_logs;
         let seat = &mut state.seats[seat.index];
-        (seat.phase, seat.finished, seat.oldest) = (Phase::Idle, reactor::now(), oldest);
+        (seat.phase, seat.oldest) = (Phase::Idle, oldest);
         drop(state);
         self.progressed.wake();
     }
