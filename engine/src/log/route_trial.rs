@@ -127,7 +127,10 @@ impl RouteTrial {
                     1.0
                 };
                 let journal = sums.score(now.saturating_since(began));
-                let has_load = period.score(length).bytes_per_second > term.segments.bytes_per_second / 8.0;
+                // Little throughput with short waits means that the producers have stopped.
+                let (last, segments) = (period.score(length), term.segments);
+                let has_load = last.bytes_per_second > segments.bytes_per_second / 8.0
+                    || last.latency > segments.latency;
                 if has_load && !journal.beats(term.segments, gain_min) {
                     self.lost = Some((now, term.segments.bytes_per_second));
                 } else if has_load && now >= term.until {
@@ -259,6 +262,7 @@ mod tests {
             ("operations are the limit", 24, (131, 62), 97..=100),
             ("a hard disk", 3, (100, 40), 97..=100),
             ("a far disk", 75, (250, 240), 97..=100),
+            ("a slow disk for the journal", 900, (80, 80), 0..=0),
             ("a fast disk", 900, (1_000, 500), 0..=0),
         ];
         for (case, segments, journal, expected) in cases {
