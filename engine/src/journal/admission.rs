@@ -1,4 +1,5 @@
-//! Makes producers wait before their append while a shard has more bytes that are not durable than its disk takes in a short time. Pure.
+//! Makes producers wait before their append while a shard has more bytes that are not durable than its disk takes in a short time.
+//! Pure: the caller passes the clock.
 //!
 //! Without this, a producer that waits for no answer would fill the memory, and all others would wait behind its bytes. Connections
 //! take turns by their bytes (self-clocked fair queueing). So a heavy one waits, a light one does not, and each keeps its order.
@@ -14,8 +15,11 @@ use reactor::Instant;
 /// A shard may be ahead by the bytes that became durable in this time. In less, the logs of a saturated disk would gather too little
 /// for each write.
 const AHEAD: Duration = Duration::from_millis(100);
-/// Nobody waits while the disk has less than this from all shards. It is as much as the journal writes at once, and lets a burst begin.
-const QUEUED_BYTES_MIN: u64 = 4 << 20;
+/// The shards of a disk may be ahead by this much more, together. It lets a burst begin, and keeps a share of the disk for producers
+/// while followers fill its queue. The journal writes as much at once.
+const BASE_BYTES: u64 = 4 << 20;
+/// The least part of one shard: a request of Kafka's default size.
+const SHARD_BASE_BYTES_MIN: u64 = 1 << 20;
 /// A connection that is at most so many bytes ahead of the others does not wait.
 const LIGHT_BYTES: u64 = 16 << 10;
 
@@ -23,7 +27,9 @@ const LIGHT_BYTES: u64 = 16 << 10;
 pub(super) struct Admission {
     /// Bytes that are not durable, or admitted and about to be appended.
     backlog_bytes: u64,
-    /// Light connections wait from here on. The others wait from three quarters on.
+    /// A smaller backlog makes nobody wait.
+    base_bytes: u64,
+    /// At this backlog all connections wait. Heavy ones wait at three quarters of it.
     backlog_bytes_max: u64,
     /// Bytes that became durable since `sampled`.
     recent_bytes: u64,
@@ -62,18 +68,12 @@ pub(super) struct Ticket {
     end: u64,
 }
 
-/// What a decision needs to know besides the shard's own bytes.
-pub(super) trait Surroundings {
-    fn now(&self) -> Instant;
-    /// Bytes of all shards that wait for the disk, or are being written.
-    fn queued_bytes(&self) -> u64;
-}
-
 impl Admission {
-    pub(super) fn new(backlog_bytes_max: u64) -> Admission {
+    pub(super) fn new(backlog_bytes_max: u64, shard_count: usize) -> Admission {
         Admission {
             backlog_bytes: 0,
-            backlog_bytes_max,
+            base_bytes: SHARD_BASE_BYTES_MIN.max(BASE_BYTES / shard_count as u64),
+            backlog_bytes_max: backlog_bytes_max.max(2 * BASE_BYTES),
             recent_bytes: 0,
             sampled: Instant::default(),
             window_bytes: 0,
@@ -86,17 +86,15 @@ impl Admission {
 
     /// Whether any batch may be appended at once.
     #[inline]
-    pub(super) fn is_open(&mut self, around: &impl Surroundings) -> bool {
-        self.waiter_count == 0 && self.has_room(around)
+    pub(super) fn is_open(&mut self, now: &impl Fn() -> Instant) -> bool {
+        self.waiter_count == 0 && self.has_room(now)
     }
 
     #[inline]
-    fn has_room(&mut self, around: &impl Surroundings) -> bool {
-        // Without a backlog, no commit would wake the waiting batches.
-        self.backlog_bytes == 0
+    fn has_room(&mut self, now: &impl Fn() -> Instant) -> bool {
+        self.backlog_bytes < self.base_bytes
             || self.backlog_bytes < self.backlog_bytes_max / 4 * 3
-                && (around.queued_bytes() < QUEUED_BYTES_MIN
-                    || self.backlog_bytes < self.window(around.now()))
+                && self.backlog_bytes < self.base_bytes + self.window(now())
     }
 
     fn window(&mut self, now: Instant) -> u64 {
@@ -115,16 +113,22 @@ impl Admission {
 
     /// These bytes are durable, or never will be.
     #[inline]
-    pub(super) fn ended(&mut self, bytes: u64, around: &impl Surroundings) {
+    pub(super) fn ended(&mut self, bytes: u64, now: &impl Fn() -> Instant) {
         self.backlog_bytes -= bytes;
         self.recent_bytes += bytes;
         if !self.lanes.is_empty() {
-            self.admit(around);
+            self.admit(now);
         }
     }
 
+    pub(super) fn is_waiting(&self, connection: u64) -> bool {
+        self.lanes
+            .get(&connection)
+            .is_some_and(|lane| !lane.waiters.is_empty())
+    }
+
     /// Queues a batch. `None`: its connection is light, and the batch may be appended at once.
-    pub(super) fn push(&mut self, connection: u64, bytes: u64, around: &impl Surroundings) -> Option<Ticket> {
+    pub(super) fn push(&mut self, connection: u64, bytes: u64, now: &impl Fn() -> Instant) -> Option<Ticket> {
         if self.lanes.len() == self.lanes.capacity() {
             self.lanes
                 .retain(|_, lane| lane.end > self.clock || !lane.waiters.is_empty());
@@ -144,7 +148,7 @@ impl Admission {
         });
         self.waiter_count += 1;
         self.turns.push(Reverse((end, connection)));
-        self.admit(around);
+        self.admit(now);
         Some(Ticket { connection, end })
     }
 
@@ -158,7 +162,7 @@ impl Admission {
     }
 
     /// Removes a batch from the queue, because it is appended or dropped.
-    pub(super) fn remove(&mut self, ticket: Ticket, around: &impl Surroundings) {
+    pub(super) fn remove(&mut self, ticket: Ticket, now: &impl Fn() -> Instant) {
         let Some((waiters, index)) = self.find(ticket) else {
             return;
         };
@@ -166,12 +170,12 @@ impl Admission {
         waiters.front_mut().into_iter().for_each(Waiter::wake_if_admitted);
         self.backlog_bytes -= admitted.map_or(0, |waiter| waiter.bytes);
         self.waiter_count -= 1;
-        self.admit(around);
+        self.admit(now);
     }
 
     /// Admits the batches for which there is room.
-    fn admit(&mut self, around: &impl Surroundings) {
-        while self.has_room(around) {
+    fn admit(&mut self, now: &impl Fn() -> Instant) {
+        while self.has_room(now) {
             let Some(Reverse((end, connection))) = self.turns.pop() else {
                 if self.waiter_count == 0 {
                     self.lanes.clear();
@@ -222,30 +226,19 @@ mod tests {
         waiting: Vec<(Ticket, u64)>,
     }
 
-    struct Seen(Instant, u64);
-
-    impl Surroundings for Seen {
-        fn now(&self) -> Instant {
-            self.0
-        }
-
-        fn queued_bytes(&self) -> u64 {
-            self.1
-        }
-    }
-
     impl Shard {
         fn new() -> Shard {
             Shard {
-                admission: Admission::new(32 * MIB),
+                admission: Admission::new(32 * MIB, 1),
                 now: Instant::default(),
                 appended: VecDeque::new(),
                 waiting: Vec::new(),
             }
         }
 
-        fn seen(&self) -> Seen {
-            Seen(self.now, self.appended.iter().map(|(_, bytes)| bytes).sum())
+        fn clock(&self) -> impl Fn() -> Instant + use<> {
+            let now = self.now;
+            move || now
         }
 
         fn append(&mut self, connection: u64, bytes: u64) {
@@ -255,10 +248,10 @@ mod tests {
 
         /// Returns whether the batch was appended at once.
         fn offer(&mut self, connection: u64, bytes: u64) -> bool {
-            let seen = self.seen();
-            let is_open = self.admission.is_open(&seen);
+            let now = self.clock();
+            let is_open = self.admission.is_open(&now);
             let ticket = (!is_open)
-                .then(|| self.admission.push(connection, bytes, &seen))
+                .then(|| self.admission.push(connection, bytes, &now))
                 .flatten();
             match ticket {
                 Some(ticket) => self.waiting.push((ticket, bytes)),
@@ -271,7 +264,7 @@ mod tests {
         fn write(&mut self, mib_per_second: u64) -> u64 {
             let (connection, bytes) = self.appended.pop_front().expect("the disk is never idle");
             self.now = self.now + Duration::from_secs_f64(bytes as f64 / (mib_per_second * MIB) as f64);
-            self.admission.ended(bytes, &self.seen());
+            self.admission.ended(bytes, &self.clock());
             while let Some(index) =
                 (self.waiting.iter()).rposition(|(ticket, _)| self.admission.has_turn(*ticket, Waker::noop()))
             {
@@ -279,7 +272,7 @@ mod tests {
                 let is_overtaken = |(other, _): &(Ticket, u64)| other.connection == ticket.connection;
                 assert!(!self.waiting[..index].iter().any(is_overtaken));
                 self.append(ticket.connection, bytes);
-                self.admission.remove(ticket, &self.seen());
+                self.admission.remove(ticket, &self.clock());
             }
             connection
         }
@@ -301,13 +294,31 @@ mod tests {
     /// Breaks in production: a producer with `acks=0` fills the memory, or the disk's queue for seconds. Or a fast disk is idle.
     #[test]
     fn the_backlog_is_a_tenth_of_a_second_within_its_bounds() {
-        for (mib_per_second, expected_mib) in [(5, 4), (125, 12), (2_000, 24)] {
+        for (mib_per_second, expected_mib) in [(5, 4), (125, 16), (2_000, 24)] {
             let mut shard = Shard::new();
             for _ in 0..3_000 {
                 shard.flood(HEAVY, 100 << 10);
                 shard.write(mib_per_second);
             }
-            assert_eq!(shard.seen().1 / MIB, expected_mib, "at {mib_per_second} MiB/s");
+            assert_eq!(
+                shard.admission.backlog_bytes / MIB,
+                expected_mib,
+                "at {mib_per_second} MiB/s"
+            );
+        }
+    }
+
+    /// Breaks in production: while followers or other shards keep the disk busy, a producer gets one batch for each round trip.
+    #[test]
+    fn a_long_queue_of_others_leaves_a_shard_its_base() {
+        let mut shard = Shard::new();
+        shard.admission = Admission::new(32 * MIB, 16);
+        for _ in 0..10 {
+            shard.now = shard.now + Duration::from_secs(1);
+            assert!((0..60).all(|_| shard.offer(HEAVY, 16 << 10)));
+            while !shard.appended.is_empty() {
+                shard.write(125);
+            }
         }
     }
 
@@ -340,9 +351,9 @@ mod tests {
         let mut shard = Shard::new();
         shard.flood(HEAVY, MIB);
         let (_, bytes) = shard.appended.pop_front().unwrap();
-        shard.admission.ended(bytes, &shard.seen());
+        shard.admission.ended(bytes, &shard.clock());
         for (ticket, _) in shard.waiting.drain(..3).collect::<Vec<_>>() {
-            shard.admission.remove(ticket, &shard.seen());
+            shard.admission.remove(ticket, &shard.clock());
         }
         while !shard.appended.is_empty() {
             shard.write(125);

@@ -4,9 +4,9 @@ use std::future::poll_fn;
 use std::rc::Rc;
 use std::task::Poll;
 
-use reactor::Instant;
+use reactor::now;
 
-use super::admission::{Surroundings, Ticket};
+use super::admission::Ticket;
 use super::handle::Journal;
 use super::member::Member;
 
@@ -33,7 +33,7 @@ impl Drop for Backlog {
     #[inline]
     fn drop(&mut self) {
         if let Some(member) = &self.member {
-            member.admission.borrow_mut().ended(self.bytes, &**member);
+            member.admission.borrow_mut().ended(self.bytes, &now);
         }
     }
 }
@@ -46,23 +46,24 @@ struct Queued<'m> {
 
 impl Drop for Queued<'_> {
     fn drop(&mut self) {
-        self.member
-            .admission
-            .borrow_mut()
-            .remove(self.ticket, self.member);
+        self.member.admission.borrow_mut().remove(self.ticket, &now);
     }
 }
 
 impl Journal {
     #[inline]
     pub(crate) fn admits_at_once(&self) -> bool {
-        self.member.admission.borrow_mut().is_open(&*self.member)
+        self.member.admission.borrow_mut().is_open(&now)
+    }
+
+    pub(crate) fn has_waiting_batches(&self, connection: u64) -> bool {
+        self.member.admission.borrow().is_waiting(connection)
     }
 
     pub(crate) async fn admitted(&self, connection: u64, batch_bytes: usize) -> Backlog {
         let (member, bytes) = (&*self.member, batch_bytes as u64 + BATCH_OVERHEAD_BYTES);
-        let ticket = member.admission.borrow_mut().push(connection, bytes, member);
-        // It ends after the batch has been counted, so that no other one gets the same room.
+        let ticket = member.admission.borrow_mut().push(connection, bytes, &now);
+        // The batch leaves the queue after it has been counted, so that no other one gets the same room.
         let _queued = ticket.map(|ticket| Queued { member, ticket });
         if let Some(ticket) = ticket {
             poll_fn(
@@ -82,16 +83,5 @@ impl Journal {
         member.admission.borrow_mut().appended(bytes);
         let member = Some(member);
         Backlog { member, bytes }
-    }
-}
-
-impl Surroundings for Member {
-    fn now(&self) -> Instant {
-        reactor::now()
-    }
-
-    #[inline]
-    fn queued_bytes(&self) -> u64 {
-        self.ring.load.0.queued_bytes()
     }
 }

@@ -54,8 +54,11 @@ impl Member {
     pub(super) fn new(ring: Arc<Ring>, seat: Seat, cache: RecordCache) -> Rc<Member> {
         let outbox = ring.frames().add_outbox(&ring.config);
         let member = Rc::new(Member {
-            // Beyond that, syncs would write through the page cache.
-            admission: RefCell::new(Admission::new(ring.config.unwritten_bytes_max / 2)),
+            // Tails that take more than half of their budget are written through the page cache.
+            admission: RefCell::new(Admission::new(
+                ring.config.unwritten_bytes_max / 2,
+                ring.config.shard_count,
+            )),
             ring,
             seat,
             cache,

@@ -26,8 +26,6 @@ pub(crate) struct DiskLoad {
     journal_bytes: AtomicU64,
     /// Bytes of batches that bypassed the journal, and whose write has not begun.
     segment_bytes: AtomicU64,
-    /// Bytes of such batches whose write is running.
-    running_bytes: AtomicU64,
     active_logs: AtomicUsize,
     logs_beside_reads_max: AtomicUsize,
     /// The [`Verdict`] of the last trial.
@@ -63,7 +61,6 @@ impl DiskLoad {
             journal_bytes: AtomicU64::new(0),
             segment_bytes: AtomicU64::new(0),
             active_logs: AtomicUsize::new(0),
-            running_bytes: AtomicU64::new(0),
             logs_beside_reads_max: AtomicUsize::new(logs_beside_reads_max(&slots)),
             has_verdict: ExpiringFlag::default(),
             verdict_below_bytes: AtomicU64::new(0),
@@ -88,11 +85,6 @@ impl DiskLoad {
                 false => 0,
             },
         }
-    }
-
-    /// Bytes that wait for the journal or for a write to their segment, or are being written.
-    pub(crate) fn queued_bytes(&self) -> u64 {
-        self.journal_bytes.load(Relaxed) + self.segment_bytes.load(Relaxed) + self.running_bytes.load(Relaxed)
     }
 
     /// A frame is durable. Its first entry came at `opened`.
@@ -187,7 +179,6 @@ impl WriteSlot<'_> {
     /// The log begins its write.
     pub(super) fn begin(&mut self, bytes: u64, kind: CommitKind) {
         (self.bytes, self.kind) = (bytes, kind);
-        self.load.running_bytes.fetch_add(bytes, Relaxed);
     }
 }
 
@@ -206,7 +197,6 @@ impl Drop for WriteSlot<'_> {
         drop(slots);
         admitted.into_iter().for_each(Waker::wake);
         load.logs_beside_reads_max.store(logs_max, Relaxed);
-        load.running_bytes.fetch_sub(self.bytes, Relaxed);
         if self.bytes > 0 {
             let kind = if load.device.has_waiting_reads() {
                 CommitKind::Unusual

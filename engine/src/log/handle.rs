@@ -163,21 +163,25 @@ impl Log {
     /// Waits until the disk has room in its queue for a batch of this connection. Its batches get their turns in the order of the first
     /// polls, over all logs of this shard in the directory. The result is that of [`Log::backlog`].
     pub async fn admitted(&self, connection: u64, batch_bytes: usize) -> Backlog {
-        let port = self.inner.state.borrow().journal.clone();
-        match port {
+        let (port, needs_sync) = {
+            let state = self.inner.state.borrow();
+            (state.journal.clone(), !state.is_content_with_page_cache())
+        };
+        match port.filter(|port| needs_sync || port.journal.has_waiting_batches(connection)) {
             Some(port) => port.journal.admitted(connection, batch_bytes).await,
             None => Backlog::default(),
         }
     }
 
-    /// Counts a batch for [`Log::admitted`]. Keep the result until the batch's commit has ended.
+    /// Counts a batch for [`Log::admitted`], unless the page cache suffices for it. Keep the result until the batch's commit has ended.
     #[inline]
     pub fn backlog(&self, batch_bytes: usize) -> Backlog {
         let state = self.inner.state.borrow();
-        state
+        let port = state
             .journal
             .as_ref()
-            .map(|port| port.journal.backlog(batch_bytes))
+            .filter(|_| !state.is_content_with_page_cache());
+        port.map(|port| port.journal.backlog(batch_bytes))
             .unwrap_or_default()
     }
 

@@ -100,7 +100,7 @@ fn a_flood_waits_before_its_appends() {
     with_logs(2, JournalConfig::default(), async |_, logs| {
         let (flooded, quiet, mut commits) = (&logs[0], &logs[1], Vec::new());
         let mut most = 0;
-        for _ in 0..300 {
+        for _ in 0..500 {
             let batch = batch(1, 100 << 10, None);
             let backlog = flooded.admitted(1, batch.len()).await;
             let committed = flooded.commit(append(flooded, batch).commit_offset());
@@ -111,10 +111,7 @@ fn a_flood_waits_before_its_appends() {
             let before = reactor::now();
             drop(quiet.admitted(2, 100).await);
             assert_eq!(reactor::now(), before);
-            if most > 100 {
-                break;
-            }
         }
-        assert!((40..=100).contains(&most), "{most} batches were not durable");
+        assert!(most * (100 << 10) < 25 << 20, "{most} batches were not durable");
     });
 }

@@ -2,7 +2,7 @@
 //!
 //! The ordered part runs at the first poll: decode, validate, split by shard, append. The free part waits
 //! until the records are on stable storage, and answers. So requests of one connection reach each partition
-//! in order.
+//! in order. An append that must wait, for example for a busy disk, joins a queue that keeps this order.
 //!
 //! A request for one partition takes a shorter way through the same steps, without lists. Its ordered part runs before the first poll.
 

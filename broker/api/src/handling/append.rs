@@ -10,12 +10,13 @@ use engine::batch::{Batch, BatchInfo, BatchProducer};
 use engine::journal::Backlog;
 use engine::log::Appended;
 use engine::planted::{self, Bug};
+use futures_util::future::poll_immediate;
 use net::connection::ConnectionId;
 use node::RegistryHandle;
 use shard::Shard;
 use shard::coordinators::confirmation::{self, Claim};
-use shard::partition::admission::{check_replicas, is_cut_off};
-use shard::partition::{Origin, Partition, ProduceError};
+use shard::partition::append_checks::{check_replicas, is_cut_off};
+use shard::partition::{AppendTicket, Origin, Partition, ProduceError};
 use types::{Offset, TopicIdPartition};
 
 pub const ACKS_NONE: i16 = 0;
@@ -116,34 +117,28 @@ fn store(
 async fn append_after_waits(
     shard: &Rc<Shard>,
     key: TopicIdPartition,
-    work: Work,
+    mut work: Work,
 ) -> Result<Pending, ProduceError> {
     let partition = shard.partition(&key).await.map_err(ProduceError::Unavailable)?;
     check(shard, &partition, &work)?;
-    let records = &work.records;
-    // Before the other waits, whose results hold only until the next one.
-    let admitted = match partition.log.admits_at_once() {
-        true => None,
-        false => {
-            let connection = work.client.map_or(u64::MAX, |client| client.0);
-            Some(partition.log.admitted(connection, records.len()).await)
-        }
-    };
-    let validated = match work.client {
-        Some(client) if partition.checks_schema_ids() => {
-            partition.check_writable(records)?;
-            Some(check_schema_ids(shard, &partition, records, client).await?)
-        }
-        Some(_) | None => None,
-    };
-    let producer = transactional_producer(records)?;
-    let _turn = match &producer {
-        None => None,
-        Some(producer) => {
-            let claim = work.claim.as_ref().ok_or(ProduceError::NoTransactionalId)?;
-            partition.check_writable(records)?;
-            let confirmed = confirmation::confirm(shard, &partition, claim, producer).await;
-            confirmed.map_err(ProduceError::Transaction)?
+    // The wait for the disk comes first, because a transaction's confirmation holds only until the next await.
+    let mut admitted = None;
+    if !partition.log.admits_at_once() {
+        let (connection, began) = (work.client.map_or(u64::MAX, |client| client.0), reactor::now());
+        admitted = Some(partition.log.admitted(connection, work.records.len()).await);
+        work.timeout = work
+            .timeout
+            .saturating_sub(reactor::now().saturating_since(began));
+    }
+    let producer = transactional_producer(&work.records)?;
+    let (validated, _turn) = {
+        let mut verified = pin!(verify(shard, &partition, &work, producer.as_ref()));
+        match poll_immediate(&mut verified).await {
+            Some(verified) => verified?,
+            None => {
+                admitted = None; // other producers must not wait for this one's coordinator
+                verified.await?
+            }
         }
     };
     if let Err(error) = check(shard, &partition, &work) {
@@ -152,8 +147,32 @@ async fn append_after_waits(
         }
         return Err(error);
     }
-    let backlog = admitted.unwrap_or_else(|| partition.log.backlog(records.len()));
+    let backlog = admitted.unwrap_or_else(|| partition.log.backlog(work.records.len()));
     store(shard, partition.clone(), work, validated.as_ref(), backlog)
+}
+
+/// Checks the schema ids and the transaction of the records, where these apply. Keep the ticket until the append.
+async fn verify(
+    shard: &Rc<Shard>,
+    partition: &Rc<Partition>,
+    work: &Work,
+    producer: Option<&BatchProducer>,
+) -> Result<(Option<BatchInfo>, Option<AppendTicket>), ProduceError> {
+    let records = &work.records;
+    let validated = match work.client {
+        Some(client) if partition.checks_schema_ids() => {
+            partition.check_writable(records)?;
+            Some(check_schema_ids(shard, partition, records, client).await?)
+        }
+        Some(_) | None => None,
+    };
+    let Some(producer) = producer else {
+        return Ok((validated, None));
+    };
+    let claim = work.claim.as_ref().ok_or(ProduceError::NoTransactionalId)?;
+    partition.check_writable(records)?;
+    let confirmed = confirmation::confirm(shard, partition, claim, producer).await;
+    Ok((validated, confirmed.map_err(ProduceError::Transaction)?))
 }
 
 impl Pending {

@@ -29,7 +29,7 @@ use types::{ErrorCode, LeaderEpoch, Offset, PartitionId, ProducerEpoch, Producer
 
 use super::commit_deadlines::CommitDeadlines;
 use super::hosts::Hosted;
-use crate::partition::admission::check_replicas;
+use crate::partition::append_checks::check_replicas;
 use crate::partition::{Marker, Origin, Partition, ProduceError, Unacknowledged};
 use crate::shard::Shard;
 
@@ -50,7 +50,7 @@ pub struct Host<C: Coordinator> {
     calls: RefCell<VecDeque<C::Call>>,
     called: Notify,
     deadlines: RefCell<CommitDeadlines>,
-    /// An append has timed out, and none has been committed since. Further ones are rejected, which bounds `uncommitted`.
+    /// An append has timed out, and none has been committed since. Further records are rejected, but no markers.
     is_overdue: Cell<bool>,
     /// The last append has failed. The log has one line for many.
     has_failed: Cell<bool>,

@@ -2,8 +2,8 @@
 //! Only [`admission`] depends on the shard.
 
 mod acknowledgements;
-pub mod admission;
 mod append;
+pub mod append_checks;
 pub mod batch_rules;
 mod committed;
 mod follower;

@@ -15,7 +15,7 @@ use node::cluster::connection_pool::Purpose;
 use types::{BrokerId, ErrorCode, TopicIdPartition};
 
 use crate::partition::Origin;
-use crate::partition::admission::check_replicas;
+use crate::partition::append_checks::check_replicas;
 use crate::shard::{RemoteLeader, Shard, scatter, topic_config};
 
 /// Kafka's default of `request.timeout.ms`.
