@@ -76,7 +76,7 @@ pub use mirrors::{
     promotion_ends, serves_mirrors,
 };
 pub use mutation_quota::{MutationQuota, Payer};
-pub(crate) use older_copy::skip_lost_numbers;
+pub(crate) use older_copy::{skip_lost_numbers, skip_producer_ids_at_start};
 pub use producer_ids::{PRODUCER_ID_BLOCK, first_producer_ids, least_unshared_producer_id};
 pub use request::{
     AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterConfigsResource, AlterPartition,

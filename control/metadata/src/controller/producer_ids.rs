@@ -60,7 +60,7 @@ pub(super) fn skip_below(least: ProducerId, image: &ClusterImage, random: u64) -
     })
 }
 
-fn below(bound: i64, random: u64) -> i64 {
+pub(super) fn below(bound: i64, random: u64) -> i64 {
     random.cast_signed().rem_euclid(bound)
 }
 

@@ -121,11 +121,17 @@ impl BrokerWatch {
 
     /// The brokers that may have crashed together with this one: see [`Liveness::suspect_outage`].
     pub(super) fn suspect_outage(&self, image: &ClusterImage) -> Vec<BrokerId> {
-        let me = &self.state.me;
-        match image.node(me.id) {
-            Some(own) if own.incarnation_id == me.incarnation_id => Vec::new(),
-            Some(_) | None => self.liveness.borrow_mut().suspect_outage(image),
+        match self.is_registered(image) {
+            true => Vec::new(),
+            false => self.liveness.borrow_mut().suspect_outage(image),
         }
+    }
+
+    /// Whether the image has the registration of this process, and not only that of an earlier one.
+    pub(super) fn is_registered(&self, image: &ClusterImage) -> bool {
+        let me = &self.state.me;
+        let own = image.node(me.id);
+        own.is_some_and(|own| own.incarnation_id == me.incarnation_id)
     }
 
     /// Answers a heartbeat at once. `None` if the answer needs records, or if no majority has heard this

@@ -12,7 +12,9 @@ use super::log_writes::Obstacle;
 use super::port::{Call, CallError, Decided, Outcome, ServiceFault};
 use super::probe;
 use super::runner::{Ended, Predecessor, Runner};
-use crate::controller::{ApiError, LeadershipChange, Request, Response, has_log_ended};
+use crate::controller::{
+    ApiError, LeadershipChange, Request, Response, has_log_ended, skip_producer_ids_at_start,
+};
 use crate::image::{ClusterImage, Delta, MetadataPosition};
 use crate::record::{AbortTransactionRecord, Record};
 use crate::store::{AppendError, Appended, Plan};
@@ -77,6 +79,10 @@ impl Runner {
         }
         if !bootstrap.is_empty() {
             bootstrap.extend(self.first_records.iter().cloned());
+        } else if !self.watch.is_registered(&self.seen.image) {
+            // A restore stops all voters, so its first controller is never registered yet.
+            let skip = skip_producer_ids_at_start(&self.seen.image, reactor::random_u64());
+            bootstrap.push(skip);
         }
         let (image, delta) = self.seen.image.apply(&bootstrap).map_err(cannot_follow)?;
         first.extend(bootstrap);

@@ -166,6 +166,40 @@ fn changes_are_published_before_the_answer_and_survive_a_restart() {
     });
 }
 
+/// Breaks in production: after a restore, a new producer gets the id of a running one, and its first batch is dropped as a duplicate.
+#[test]
+fn starts_from_one_backup_issue_different_producer_ids() {
+    let dir = tempfile::tempdir().expect("dir");
+    let first_id = |incarnation| {
+        run(async {
+            let config = config(dir.path(), 1, 1 << 30);
+            let broker_id = types::BrokerId(config.broker.node_id);
+            let published = Published::default();
+            let (service, handles, image) = started(config, &published).await;
+            join(&handles[0], &image, incarnation).await;
+            let (joined, _) = published.0.lock().expect("lock").pop().expect("a change");
+            let request = Request::AllocateProducerIds(AllocateProducerIds {
+                broker_id,
+                broker_epoch: joined.broker(broker_id).expect("registered").epoch,
+            });
+            let answer = handles[0].call(request).await;
+            service.stop().await.expect("ends well");
+            match answer {
+                Ok(Response::AllocateProducerIds(block)) => block.first.0,
+                other => panic!("{other:?}"),
+            }
+        })
+    };
+    let before = first_id(1);
+    let segment = dir.path().join("__cluster_metadata-0/00000000000000000000.log");
+    let backup = std::fs::read(&segment).expect("reads");
+    let lost = first_id(2);
+    std::fs::write(&segment, backup).expect("writes");
+    let restored = first_id(3);
+    assert_ne!(restored, lost);
+    assert!(restored.min(lost) > before + 1_000_000, "{restored}, {lost}");
+}
+
 #[test]
 fn concurrent_calls_share_a_publish() {
     // With a sync per topic, a hundred clients would wait for a hundred syncs.
