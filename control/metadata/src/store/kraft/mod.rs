@@ -36,6 +36,7 @@ pub use local_network::{Cut, LocalNetwork};
 pub use log::{QuorumConfig, QuorumMetaLog};
 pub use network::{ChangeOutcome, QuorumNetwork, QuorumPeers, QuorumServer};
 pub use seen_file::SEEN_FILE;
+pub(super) use seen_file::SeenFile;
 pub use survivor::{Survivor, SurvivorError};
 pub(super) use voters_record::decode as decode_voters;
 

@@ -2,6 +2,7 @@
 //!
 //! The file is beside the log's folder, so that it outlasts an operator who empties that. It is overwritten in place, and no commit waits
 //! for its fsync: an old value only protects fewer records, and a damaged one counts as none.
+//! The embedded store keeps a note in the same format, under another name.
 
 use std::cell::{Cell, OnceCell};
 use std::io;
@@ -22,8 +23,9 @@ const VERSION: &str = "1";
 /// A burst of changes costs one fsync. The copies that operators restore are much older than this.
 const SYNC_PAUSE: Duration = Duration::from_secs(1);
 
-pub(super) struct SeenFile {
+pub(in crate::store) struct SeenFile {
     dir: PathBuf,
+    name: &'static str,
     /// Created by the first write.
     file: OnceCell<File>,
     stored: Cell<Option<Seen>>,
@@ -34,9 +36,14 @@ pub(super) struct SeenFile {
 impl SeenFile {
     /// `dir` is the data directory.
     pub(super) fn open(dir: &Path) -> SeenFile {
-        let bytes = disk::read(&dir.join(SEEN_FILE)).unwrap_or_default();
+        SeenFile::named(dir, SEEN_FILE)
+    }
+
+    pub(in crate::store) fn named(dir: &Path, name: &'static str) -> SeenFile {
+        let bytes = disk::read(&dir.join(name)).unwrap_or_default();
         SeenFile {
             dir: dir.to_owned(),
+            name,
             file: OnceCell::new(),
             stored: Cell::new(decode(&bytes)),
             is_dirty: Cell::new(false),
@@ -44,12 +51,12 @@ impl SeenFile {
         }
     }
 
-    pub(super) fn stored(&self) -> Option<Seen> {
+    pub(in crate::store) fn stored(&self) -> Option<Seen> {
         self.stored.get()
     }
 
     /// A failure, such as a full disk, stops nothing. The next commit tries again.
-    pub(super) fn store(&self, seen: Seen) {
+    pub(in crate::store) fn store(&self, seen: Seen) {
         if self.stored.replace(Some(seen)) == Some(seen) {
             return;
         }
@@ -58,7 +65,7 @@ impl SeenFile {
                 self.is_dirty.set(true);
                 self.written.notify_waiters();
             }
-            Err(error) => tracing::debug!(%error, "{SEEN_FILE} was not written"),
+            Err(error) => tracing::debug!(%error, "{} was not written", self.name),
         }
     }
 
@@ -66,7 +73,7 @@ impl SeenFile {
         if self.file.get().is_none() {
             let _first = self
                 .file
-                .set(File::open(&self.dir.join(SEEN_FILE), OpenMode::Create)?);
+                .set(File::open(&self.dir.join(self.name), OpenMode::Create)?);
         }
         let file = self.file.get().ok_or(io::ErrorKind::NotFound)?;
         file.write_all_at(encode(seen).as_bytes(), 0)
