@@ -5,6 +5,7 @@
 //! and brokers, `nemesis` causes faults. `producer` and `reader` are the clients, `model` checks the responses that they receive,
 //! `invariants` names the rules.
 
+mod abandoned_shares;
 mod access;
 mod balance;
 mod checkpoint;
@@ -70,13 +71,14 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 47] = [
+static SCENARIOS: [Entry; 48] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<predecessor::Predecessor>(),
     Entry::of::<lone_coordinator::LoneCoordinator>(),
     Entry::of::<cut_off::CutOff>(),
     Entry::of::<controllers::UnreachableController>(),
+    Entry::of::<abandoned_shares::AbandonedShares>(),
     Entry::of::<checkpoint::Checkpoint>(),
     Entry::of::<costs::SlowDirectory>(),
     Entry::of::<same_answers::Clocks>(),

@@ -98,7 +98,7 @@ impl ShareMember {
     }
 
     /// Sends all fields, as clients do after an error. So the answer always has the assignment.
-    async fn heartbeat(&mut self) {
+    pub async fn heartbeat(&mut self) {
         let topics = vec![TopicName(StrBytes::from_static_str(TOPIC))];
         let request = ShareGroupHeartbeatRequest::default()
             .with_group_id(GroupId(StrBytes::from_static_str(GROUP)))

@@ -122,7 +122,7 @@ impl Scenario for Shares {
 }
 
 /// Lets the group begin with the first record. Retries until that is stored.
-async fn start_at_earliest(access: &Access) {
+pub async fn start_at_earliest(access: &Access) {
     let reset = AlterableConfig::default()
         .with_name(StrBytes::from_static_str("share.auto.offset.reset"))
         .with_config_operation(SET)

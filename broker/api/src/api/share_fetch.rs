@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use engine::log::ReaderId;
 use metadata::client_quota::QuotaKey;
 use net::connection::{Reply, Wait};
 use net::messages::ShareFetchRequest;
@@ -76,6 +77,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         let fetch = ShareFetch {
             group: key.group.clone(),
             member: key.member.clone(),
+            connection: ReaderId::of(&call.context.connection.presence),
             settings,
             max_bytes: u32::try_from(request.max_bytes).unwrap_or(0).min(limit),
             max_records: usize::try_from(request.max_records).unwrap_or(0),

@@ -21,6 +21,8 @@ use crate::shard::{Shard, ShardGone, scatter};
 pub struct ShareFetch {
     pub group: Arc<str>,
     pub member: Arc<str>,
+    /// The member's connection.
+    pub connection: ReaderId,
     pub settings: ShareGroupSettings,
     pub max_bytes: u32,
     pub max_records: usize,
@@ -175,7 +177,13 @@ async fn read_partition(shard: Rc<Shard>, key: TopicIdPartition, (fetch, waiter)
             }
             // The reader has logged it.
             Err(SourceError::Remote(error)) => return ShareRead::refused(error.code()),
-            Err(SourceError::Local(ReadError::Absent(absent))) => Box::pin(absent.fetch()).await,
+            Err(SourceError::Local(ReadError::Absent(absent))) => {
+                Box::pin(partition.read_page(absent, &fetch.connection)).await;
+                // On another shard than its connection, this task outlives the fetch.
+                if fetch.connection.is_gone() {
+                    return ShareRead::refused(ErrorCode::RequestTimedOut);
+                }
+            }
             // Local retention has deleted the segment during the read.
             Err(SourceError::Local(ReadError::Remote { .. }))
                 if shard.node.remote.is_some() && tries < ABSENT_MAX => {}
