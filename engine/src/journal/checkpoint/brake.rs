@@ -26,7 +26,8 @@ pub(in crate::journal) struct Brake {
     pub(super) interval_bytes: u64,
     /// A write has waited since the last checkpoint ended.
     has_delayed: bool,
-    last_release: Instant,
+    /// The end of the last checkpoint that `drained` includes.
+    measured: Instant,
     drained: Drained,
 }
 
@@ -79,8 +80,8 @@ impl Brake {
             self.marks.front().map_or(now, |oldest| oldest.at),
         );
         self.marks.retain(|mark| mark.sequence >= replay_from);
-        let since = oldest_at.max(std::mem::replace(&mut self.last_release, now));
         if std::mem::take(&mut self.has_delayed) {
+            let since = oldest_at.max(std::mem::replace(&mut self.measured, now));
             self.drained.bytes += kept_bytes - self.kept_bytes();
             self.drained.time += now.saturating_since(since);
         }
