@@ -1,6 +1,7 @@
 //! Decides whether a leader can commit records, before it appends them. A record that is appended and then rejected stays in the log, and
 //! each retry stores it again.
 
+use engine::planted::{self, Bug};
 use engine::replica::Leader;
 use node::cluster::follower_contacts::SessionLapse;
 
@@ -18,7 +19,9 @@ pub fn check_replicas(shard: &Shard, partition: &Partition) -> Result<(), Produc
 
 /// Whether this leader has lost both its session and an in-sync follower. It can then commit nothing, and never learns of its successor.
 pub fn is_cut_off(shard: &Shard, partition: &Partition) -> bool {
+    // A process that has never had a session counts as cut off, too. That would hide the planted bug.
     !shard.node.session.is_live(reactor::now())
+        && !planted::is(Bug::LeadershipInherited)
         && SessionLapse::of(&shard.node).is_some_and(|lapse| {
             let image = shard.image();
             let found = image.partition(partition.id.topic_id, partition.id.partition);
