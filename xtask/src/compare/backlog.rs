@@ -1,6 +1,6 @@
 //! Consumers return to a backlog that is on the disk, while the producers continue.
 
-use super::broker::Broker;
+use super::cluster::Cluster;
 use super::figures::{P99, RATE};
 use super::load::{Length, Load};
 use super::session::{Run, Session};
@@ -12,27 +12,30 @@ use std::time::Duration;
 const POLL: Duration = Duration::from_millis(50);
 
 /// The turn ends soon after the consumers' return, because they may never catch up.
-pub fn measure(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, load: Load) -> Done {
+pub fn measure(run: &Run<'_>, session: &mut Session, cluster: &Cluster, load: Load) -> Done {
     let (scale, topic) = (session.options.scale.clone(), stage::topic(run.case.row));
     let gib = scale.backlog_bytes as f64 / f64::from(1 << 30);
     let load = load.with(&format!(
         "--set consumerBacklogSizeGB={gib} --set backlogDrainRatio=0"
     ));
-    let (compiler, read_before) = (turn::Compiler::watch(broker), process::bytes_read(broker.pid())?);
+    let (compiler, read_before) = (
+        turn::Compiler::watch(cluster),
+        process::bytes_read(cluster.first().pid())?,
+    );
     let running = load.begin(
         session,
-        broker,
+        cluster,
         topic,
         Length::Seconds(scale.turn_warm, scale.turn),
     )?;
     // The topic also has the records of the warm-up, so it reaches this size before the consumers return.
-    while running.is_running() && size_bytes(&stage::segments(broker, topic)) < scale.backlog_bytes {
+    while running.is_running() && size_bytes(&stage::segments(cluster, topic)) < scale.backlog_bytes {
         std::thread::sleep(POLL);
     }
-    let evicted = evict(&stage::segments(broker, topic));
+    let evicted = evict(&stage::segments(cluster, topic));
     let report = running.finish()?;
     evicted?;
-    let from_disk = process::bytes_read(broker.pid())?.saturating_sub(read_before);
+    let from_disk = process::bytes_read(cluster.first().pid())?.saturating_sub(read_before);
     let returned_s = scale.turn_warm.as_secs_f64() + report.number("backlog/built_s")?;
     let reading = returned_s..=returned_s + scale.turn.as_secs_f64();
     let read = report.series("/consumers", "mb_per_s")?;

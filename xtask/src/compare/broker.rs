@@ -174,13 +174,23 @@ impl Home {
     }
 
     /// Starts a broker and waits until it is ready.
-    pub fn start(&self) -> Done<Broker<'_>> {
-        let broker = self.spawn()?;
-        broker.wait_until_ready()
+    pub fn start(self) -> Done<Broker> {
+        let mut broker = self.spawn()?;
+        broker.wait_until_ready()?;
+        Ok(broker)
     }
 
     /// Starts a broker without waiting.
-    pub fn spawn(&self) -> Done<Broker<'_>> {
+    pub fn spawn(self) -> Done<Broker> {
+        let (child, spawned_at) = self.process()?;
+        Ok(Broker {
+            home: self,
+            child,
+            spawned_at,
+        })
+    }
+
+    fn process(&self) -> Done<(Child, SystemTime)> {
         let mut command = pinned(BROKER_CORE);
         command.args(&self.wrapper);
         let address = format!("127.0.0.1:{}", self.port);
@@ -210,11 +220,7 @@ impl Home {
             .stderr(err)
             .spawn()
             .map_err(|why| format!("{}: {why}", shell::line(&command)))?;
-        Ok(Broker {
-            home: self,
-            child,
-            spawned_at,
-        })
+        Ok((child, spawned_at))
     }
 
     fn said(&self) -> PathBuf {
@@ -223,15 +229,15 @@ impl Home {
 }
 
 /// A running broker; killed when dropped.
-pub struct Broker<'home> {
-    home: &'home Home,
+pub struct Broker {
+    home: Home,
     child: Child,
     pub spawned_at: SystemTime,
 }
 
-impl<'home> Broker<'home> {
-    pub fn home(&self) -> &'home Home {
-        self.home
+impl Broker {
+    pub fn home(&self) -> &Home {
+        &self.home
     }
 
     pub fn is_running(&mut self) -> bool {
@@ -246,13 +252,7 @@ impl<'home> Broker<'home> {
         format!("127.0.0.1:{}", self.home.port)
     }
 
-    /// Runs a command of ringlog against this broker.
-    pub fn command(&self, session: &Session, words: &[&str]) -> Done {
-        let mut command = shell::program(&session.binary);
-        shell::output(command.args(words).args(["--bootstrap", &self.bootstrap()])).map(drop)
-    }
-
-    pub fn wait_until_ready(mut self) -> Done<Self> {
+    pub fn wait_until_ready(&mut self) -> Done {
         let marker = match self.home.contender {
             Contender::Ringlog | Contender::Other => "ringlog ready:",
             Contender::Kafka => kafka::READY,
@@ -271,7 +271,7 @@ impl<'home> Broker<'home> {
         }
         let port = self.home.port;
         TcpStream::connect(("127.0.0.1", port)).map_err(|why| format!("port {port}: {why}"))?;
-        Ok(self)
+        Ok(())
     }
 
     /// The last lines that the broker printed.
@@ -282,21 +282,23 @@ impl<'home> Broker<'home> {
         lines.get(from..).unwrap_or_default().join("\n")
     }
 
-    /// Kills the broker (SIGKILL).
-    pub fn kill(self) {
-        drop(self);
+    /// Starts a new process on the same data, without waiting until it is ready.
+    pub fn respawn(&mut self) -> Done {
+        self.kill();
+        (self.child, self.spawned_at) = self.home.process()?;
+        Ok(())
     }
 
-    /// Kills a broker that its owner will replace.
-    pub fn kill_in_place(&mut self) {
+    /// Kills the broker (SIGKILL).
+    pub fn kill(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-impl Drop for Broker<'_> {
+impl Drop for Broker {
     fn drop(&mut self) {
-        self.kill_in_place();
+        self.kill();
     }
 }
 

@@ -1,7 +1,8 @@
 //! One Apache Kafka broker, which is also the controller, with the JVM options of Kafka's start script.
 
-use super::broker::{Broker, Home};
+use super::broker::Home;
 use super::case::Disk;
+use super::cluster::Cluster;
 use super::session::Session;
 use crate::shell::{self, Done};
 use std::fs;
@@ -58,13 +59,14 @@ pub fn version(jars: &Path) -> Option<String> {
 }
 
 /// Makes Kafka create new partitions on this disk, by cordoning its other log directory (KIP-1066).
-pub fn select_disk(session: &Session, broker: &Broker<'_>, disk: Disk) -> Done {
-    let home = broker.home();
-    let Some(other) = home.paths().find(|path| *path != home.path_on(disk)) else {
-        return Ok(());
-    };
-    let cordon = format!("cordoned.log.dirs={}", other.join("data").display());
-    broker.command(session, &["config", "set", "--broker", "1", &cordon])
+pub fn select_disk(session: &Session, cluster: &Cluster, disk: Disk) -> Done {
+    for (id, home) in (1_u32..).zip(cluster.homes()) {
+        if let Some(other) = home.paths().find(|path| *path != home.path_on(disk)) {
+            let cordon = format!("cordoned.log.dirs={}", other.join("data").display());
+            cluster.command(session, &["config", "set", "--broker", &id.to_string(), &cordon])?;
+        }
+    }
+    Ok(())
 }
 
 /// Appends lines to Kafka's properties. If two lines set one property, the last one counts.

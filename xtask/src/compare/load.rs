@@ -1,6 +1,7 @@
 //! Runs `ringlog bench` on core 1 and reads its report.
 
 use super::broker::{Broker, LOAD_CORE, pinned};
+use super::cluster::Cluster;
 use super::series::{self, Series};
 use super::session::Session;
 use crate::shell::{self, Done};
@@ -59,17 +60,11 @@ impl Load {
     }
 
     /// Runs the load to its end.
-    pub fn run(&self, session: &Session, broker: &Broker<'_>, topic: &str, length: Length) -> Done<Report> {
-        self.begin(session, broker, topic, length)?.finish()
+    pub fn run(&self, session: &Session, cluster: &Cluster, topic: &str, length: Length) -> Done<Report> {
+        self.begin(session, cluster, topic, length)?.finish()
     }
 
-    pub fn begin(
-        &self,
-        session: &Session,
-        broker: &Broker<'_>,
-        topic: &str,
-        length: Length,
-    ) -> Done<Running> {
+    pub fn begin(&self, session: &Session, cluster: &Cluster, topic: &str, length: Length) -> Done<Running> {
         let mut command = pinned(LOAD_CORE);
         if session.options.time_limit.is_some() {
             let planned = match length {
@@ -83,7 +78,7 @@ impl Load {
             ]);
         }
         command.arg(&session.binary).arg("bench").args(&self.words);
-        command.args(["--json", "--bootstrap", &broker.bootstrap()]);
+        command.args(["--json", "--bootstrap", &cluster.bootstrap()]);
         let is_workload = self.words.first().is_some_and(|word| word == "run");
         if !is_workload {
             command.args(["--topic", topic]);
@@ -108,7 +103,7 @@ impl Load {
                 command.args(["--records", &records.to_string()]);
             }
         }
-        command.args(["--watch-pid", &broker.pid().to_string()]);
+        command.args(["--watch-pid", &cluster.first().pid().to_string()]);
         start(command)
     }
 }
@@ -134,7 +129,7 @@ impl FirstAck {
     }
 
     /// Seconds from the start of the broker's process.
-    pub fn since_start_of(self, broker: &Broker<'_>) -> Done<f64> {
+    pub fn since_start_of(self, broker: &Broker) -> Done<f64> {
         let report = self
             .probe
             .finish()

@@ -20,6 +20,7 @@ mod backlog;
 mod broker;
 mod case;
 mod chart;
+mod cluster;
 mod dirty_limit;
 mod estimate;
 mod figures;
@@ -44,6 +45,7 @@ mod turns;
 mod warm_up;
 
 pub use broker::{Broker, Home, LOAD_CORE};
+pub use cluster::Cluster;
 pub use place::{Folder, LoopImage, remove_leftovers};
 pub use process::is_root;
 

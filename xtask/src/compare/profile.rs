@@ -22,7 +22,7 @@ pub fn folder() -> Done<PathBuf> {
 }
 
 /// Records the broker after `wait`, during the measurement, and returns the top functions. The complete record stays in `target/compare`.
-pub fn record(broker: &Broker<'_>, name: &str, wait: Duration, measured: Duration) -> Done<String> {
+pub fn record(broker: &Broker, name: &str, wait: Duration, measured: Duration) -> Done<String> {
     if !shell::have("perf") {
         return Ok("   perf is not installed".into());
     }
@@ -71,7 +71,7 @@ pub fn record(broker: &Broker<'_>, name: &str, wait: Duration, measured: Duratio
 }
 
 /// Counts the system calls of a broker under load. strace makes the broker several times slower, so only the proportions are useful.
-pub fn count_syscalls(broker: &Broker<'_>) -> Done<String> {
+pub fn count_syscalls(broker: &Broker) -> Done<String> {
     if !shell::have("strace") {
         return Ok("   strace is not installed".into());
     }

@@ -1,7 +1,8 @@
 //! One run of `compare`: options, programs and results.
 
-use super::broker::{Broker, Contender};
+use super::broker::Contender;
 use super::case::{Case, Disk};
+use super::cluster::Cluster;
 use super::dirty_limit::DirtyLimit;
 use super::figures::{Figures, Mark};
 use super::load::{self, Length, Load, Report};
@@ -260,7 +261,7 @@ impl Run<'_> {
     pub fn timed(
         &self,
         session: &Session,
-        broker: &Broker<'_>,
+        cluster: &Cluster,
         load: &Load,
         topic: &str,
         warmup: Duration,
@@ -268,21 +269,21 @@ impl Run<'_> {
     ) -> Done<Report> {
         let length = Length::Seconds(warmup, measured);
         if !session.options.perf || session.round > 0 {
-            return load.run(session, broker, topic, length);
+            return load.run(session, cluster, topic, length);
         }
         let case = self.case.suffix().replace(", ", "-").replace(' ', "-");
         let name = format!("{}{case}-{}-{topic}", self.case.row.name(), self.contender.name());
-        let running = load.begin(session, broker, topic, length)?;
-        let recorded = profile::record(broker, &name, warmup, measured);
+        let running = load.begin(session, cluster, topic, length)?;
+        let recorded = profile::record(cluster.first(), &name, warmup, measured);
         let report = running.finish()?;
         eprintln!("{}", recorded?);
         let running = load.begin(
             session,
-            broker,
+            cluster,
             topic,
             Length::Seconds(Duration::ZERO, Duration::from_secs(4)),
         )?;
-        let counted = profile::count_syscalls(broker);
+        let counted = profile::count_syscalls(cluster.first());
         running.finish()?;
         eprintln!("{}", counted?);
         Ok(report)

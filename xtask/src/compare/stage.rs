@@ -1,7 +1,8 @@
 //! A stage is the topic on which the brokers take the turns of a row.
 
-use super::broker::Broker;
+use super::broker::Home;
 use super::case::{Case, Durability};
+use super::cluster::Cluster;
 use super::load::{Length, Load};
 use super::row::Row;
 use super::session::Session;
@@ -43,27 +44,31 @@ pub fn topic(row: Row) -> &'static str {
 }
 
 /// Comes before the first turn of a row.
-pub fn prepare(session: &Session, broker: &Broker<'_>, row: Row) -> Done {
+pub fn prepare(session: &Session, cluster: &Cluster, row: Row) -> Done {
     match row.stage() {
-        Some(Stage::Shared) => create(session, broker, row.name(), partitions(session, row), &[]),
-        Some(Stage::Retained) => fill(session, broker, row.name(), partitions(session, row)),
+        Some(Stage::Shared) => create(session, cluster, row.name(), partitions(session, row), &[]),
+        Some(Stage::Retained) => fill(session, cluster, row.name(), partitions(session, row)),
         Some(Stage::PerTurn | Stage::OfWorkload) | None => Ok(()),
     }
 }
 
 /// Gives the topic its durability, and checks that it is on the disk of the case.
-pub fn begin_turn(session: &Session, broker: &Broker<'_>, case: Case, durability: Durability) -> Done {
-    let (topic, config) = (case.row.name(), durability.topic_config(broker.home().contender));
+pub fn begin_turn(session: &Session, cluster: &Cluster, case: Case, durability: Durability) -> Done {
+    let (topic, config) = (case.row.name(), durability.topic_config(cluster.contender()));
     match case.row.stage() {
         Some(Stage::OfWorkload) => return Ok(()),
-        Some(Stage::PerTurn) => create(session, broker, topic, partitions(session, case.row), &[config])?,
+        Some(Stage::PerTurn) => create(session, cluster, topic, partitions(session, case.row), &[config])?,
         _ => {}
     }
-    broker.command(session, &["config", "set", "--topic", topic, config])?;
-    let folder = broker.home().path_on(case.disk);
-    match segments(broker, topic)
+    cluster.command(session, &["config", "set", "--topic", topic, config])?;
+    let is_on_disk = |segment: &Path| {
+        cluster
+            .homes()
+            .any(|home| segment.starts_with(home.path_on(case.disk)))
+    };
+    match segments(cluster, topic)
         .iter()
-        .find(|segment| !segment.starts_with(folder))
+        .find(|segment| !is_on_disk(segment))
     {
         Some(segment) => Err(format!(
             "{} is not on the {} disk",
@@ -75,16 +80,16 @@ pub fn begin_turn(session: &Session, broker: &Broker<'_>, case: Case, durability
 }
 
 /// Call it also after a failed turn.
-pub fn end_turn(session: &Session, broker: &Broker<'_>, row: Row) -> Done {
+pub fn end_turn(session: &Session, cluster: &Cluster, row: Row) -> Done {
     match row.stage() {
-        Some(Stage::PerTurn | Stage::OfWorkload) => finish(session, broker, row),
+        Some(Stage::PerTurn | Stage::OfWorkload) => finish(session, cluster, row),
         _ => Ok(()),
     }
 }
 
 /// Comes after the last turn of a row.
-pub fn finish(session: &Session, broker: &Broker<'_>, row: Row) -> Done {
-    remove(session, broker, topic(row))
+pub fn finish(session: &Session, cluster: &Cluster, row: Row) -> Done {
+    remove(session, cluster, topic(row))
 }
 
 fn partitions(session: &Session, row: Row) -> u32 {
@@ -96,13 +101,7 @@ fn partitions(session: &Session, row: Row) -> u32 {
 }
 
 /// Creates a topic with a record in each partition, because a broker may create files only for the first record.
-pub fn create(
-    session: &Session,
-    broker: &Broker<'_>,
-    topic: &str,
-    partitions: u32,
-    configs: &[&str],
-) -> Done {
+pub fn create(session: &Session, cluster: &Cluster, topic: &str, partitions: u32, configs: &[&str]) -> Done {
     let load = Load::new(&format!(
         "produce --batch-records 1 --partitions {partitions} --request-batches {partitions}"
     ));
@@ -110,7 +109,7 @@ pub fn create(
     let began = Instant::now();
     loop {
         // Kafka's controller answers before its broker leads the partitions.
-        match load.run(session, broker, topic, Length::Records(partitions.into())) {
+        match load.run(session, cluster, topic, Length::Records(partitions.into())) {
             Err(_) if began.elapsed() < TIMEOUT / 2 => std::thread::sleep(POLL),
             done => return done.map(drop),
         }
@@ -121,7 +120,7 @@ pub fn create(
 ///
 /// Partitions of equal size would all roll in the same second, and a turn would have all rolls and deletions, or none.
 /// So the topic gets its partitions in steps, and the earlier ones are ahead by a part of a segment.
-fn fill(session: &Session, broker: &Broker<'_>, topic: &str, partitions: u32) -> Done {
+fn fill(session: &Session, cluster: &Cluster, topic: &str, partitions: u32) -> Done {
     let segment_bytes = (session.options.scale.kept_bytes / u64::from(partitions)).max(SEGMENT_BYTES_MIN);
     let step_bytes = segment_bytes / u64::from(PHASES);
     let step_batches = (step_bytes / RECORD_BYTES).div_ceil(BATCH_RECORDS_MAX);
@@ -133,17 +132,17 @@ fn fill(session: &Session, broker: &Broker<'_>, topic: &str, partitions: u32) ->
         let records = u64::from(partitions) * steps * step_batches * batch_records;
         load.topic_config(&format!("retention.bytes={segment_bytes}"))
             .topic_config(&format!("segment.bytes={segment_bytes}"))
-            .run(session, broker, topic, Length::Records(records))
+            .run(session, cluster, topic, Length::Records(records))
             .map(|_| ())
     };
     for phase in 1..PHASES {
         write(partitions * phase / PHASES, 1, 1)?; // one connection gives each partition the same
-        grow(session, broker, topic, partitions * (phase + 1) / PHASES)?;
+        grow(session, cluster, topic, partitions * (phase + 1) / PHASES)?;
     }
     write(partitions, (2 * segment_bytes).div_ceil(step_bytes), 2)?;
     wait_until("retention has deleted nothing", || {
         let first = format!("{topic}-0/{:020}.log", 0);
-        !segments(broker, topic)
+        !segments(cluster, topic)
             .iter()
             .any(|segment| segment.ends_with(&first))
     })?;
@@ -151,30 +150,33 @@ fn fill(session: &Session, broker: &Broker<'_>, topic: &str, partitions: u32) ->
     write(partitions, PHASES.into(), 2)
 }
 
-fn grow(session: &Session, broker: &Broker<'_>, topic: &str, partitions: u32) -> Done {
-    broker.command(
+fn grow(session: &Session, cluster: &Cluster, topic: &str, partitions: u32) -> Done {
+    cluster.command(
         session,
         &["topic", "add-partitions", topic, &partitions.to_string()],
     )?;
     // Kafka's controller answers before its broker knows the partitions.
-    let (home, last) = (broker.home(), format!("data/{topic}-{}", partitions - 1));
+    let (home, last) = (cluster.first().home(), format!("data/{topic}-{}", partitions - 1));
     wait_until("the new partitions do not exist", || {
         home.contender.is_ringlog() || home.paths().any(|path| path.join(&last).exists())
     })
 }
 
 /// Deletes a topic, and waits until its segments are gone. Their removal must not fall into a turn.
-pub fn remove(session: &Session, broker: &Broker<'_>, topic: &str) -> Done {
-    broker.command(session, &["topic", "delete", "--if-exists", topic])?;
+pub fn remove(session: &Session, cluster: &Cluster, topic: &str) -> Done {
+    cluster.command(session, &["topic", "delete", "--if-exists", topic])?;
     wait_until("the deleted topic still has segments", || {
-        segments(broker, topic).is_empty()
+        segments(cluster, topic).is_empty()
     })
 }
 
-pub fn segments(broker: &Broker<'_>, topic: &str) -> Vec<PathBuf> {
+pub fn segments(cluster: &Cluster, topic: &str) -> Vec<PathBuf> {
     let entries = |folder: &Path| fs::read_dir(folder).into_iter().flatten().flatten();
     let prefix = format!("{topic}-");
-    let partitions = broker.home().paths().flat_map(|path| entries(&path.join("data")));
+    let partitions = cluster
+        .homes()
+        .flat_map(Home::paths)
+        .flat_map(|path| entries(&path.join("data")));
     let own = partitions.filter(|folder| folder.file_name().to_string_lossy().starts_with(&prefix));
     let files = own
         .flat_map(|folder| entries(&folder.path()))

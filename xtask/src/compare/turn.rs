@@ -1,7 +1,8 @@
 //! A turn: one broker runs the load of one row for some seconds.
 
-use super::broker::{Broker, Contender};
+use super::broker::Contender;
 use super::case::Durability;
+use super::cluster::Cluster;
 use super::figures::{CPU, MEMORY, Mark, P99, RATE, WRITTEN};
 use super::load::{Load, Report};
 use super::row::Row;
@@ -18,19 +19,19 @@ const KEPT_SHARE_MIN: f64 = 0.9;
 /// Time for the writes that a broker begins after its last answer.
 const LAST_WRITES: Duration = Duration::from_millis(300);
 
-pub fn measure(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, durability: Durability) -> Done {
+pub fn measure(run: &Run<'_>, session: &mut Session, cluster: &Cluster, durability: Durability) -> Done {
     let (row, mut load) = (run.case.row, load(run.case.row)?);
     if row.stage() == Some(stage::Stage::OfWorkload) {
         load = load.topic_config(durability.topic_config(run.contender));
     }
     if session.round == 0 && run.contender == Contender::Kafka && row != Row::Backlog {
-        warm_up::for_row(session, broker, row, &load)?;
+        warm_up::for_row(session, cluster, row, &load)?;
         machine::sync(run.place)?;
     }
-    let compiler = Compiler::watch(broker);
+    let compiler = Compiler::watch(cluster);
     match row {
-        Row::Backlog => backlog::measure(run, session, broker, load)?,
-        _ => bench(run, session, broker, &load)?,
+        Row::Backlog => backlog::measure(run, session, cluster, load)?,
+        _ => bench(run, session, cluster, &load)?,
     }
     session.marks.clear();
     match run.contender.is_ringlog() {
@@ -38,7 +39,7 @@ pub fn measure(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, durabi
             session,
             &title(row),
             MEMORY,
-            process::rss_kib(broker.pid())? / 1024.0,
+            cluster.pids().map(process::rss_kib).sum::<Done<f64>>()? / 1024.0,
         ),
         false => run.add(
             session,
@@ -50,12 +51,12 @@ pub fn measure(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, durabi
     Ok(())
 }
 
-fn bench(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, load: &Load) -> Done {
+fn bench(run: &Run<'_>, session: &mut Session, cluster: &Cluster, load: &Load) -> Done {
     let (row, scale) = (run.case.row, &session.options.scale);
     // Some file systems have no device with counters.
     let written_before = machine::bytes_written(run.place).ok();
-    let compiler = Compiler::watch(broker);
-    let report = run.timed(session, broker, load, row.name(), scale.warm_of(row), scale.turn)?;
+    let compiler = Compiler::watch(cluster);
+    let report = run.timed(session, cluster, load, row.name(), scale.warm_of(row), scale.turn)?;
     let paced_rate = report.number("records_per_s").ok().filter(|_| row.is_paced());
     session.marks = marks(&compiler, &report, paced_rate);
     add_report(run, session, &report)?;
@@ -150,26 +151,26 @@ pub fn marks(compiler: &Compiler, report: &Report, paced_rate: Option<f64>) -> V
     Mark::ALL.into_iter().filter(applies).collect()
 }
 
-/// Watches the JIT compiler of a JVM. Its work shows whether the JVM is warm, whatever the speed of the machine is.
+/// Watches the JIT compilers of a cluster together. Their work shows whether the JVMs are warm, whatever the speed of the machine is.
 pub struct Compiler {
-    pid: u32,
+    pids: Vec<u32>,
     began: Instant,
     seconds_before: f64,
 }
 
 impl Compiler {
-    pub fn watch(broker: &Broker<'_>) -> Compiler {
+    pub fn watch(cluster: &Cluster) -> Compiler {
         Compiler {
-            pid: broker.pid(),
+            pids: cluster.pids().collect(),
             began: Instant::now(),
-            seconds_before: process::compiler_seconds(broker.pid()),
+            seconds_before: cluster.pids().map(process::compiler_seconds).sum(),
         }
     }
 
     /// The compiler's share of a core since the watch began.
     pub fn share(&self) -> f64 {
-        (process::compiler_seconds(self.pid) - self.seconds_before).max(0.0)
-            / self.began.elapsed().as_secs_f64()
+        let seconds: f64 = self.pids.iter().copied().map(process::compiler_seconds).sum();
+        (seconds - self.seconds_before).max(0.0) / self.began.elapsed().as_secs_f64()
     }
 
     pub fn is_busy(&self) -> bool {

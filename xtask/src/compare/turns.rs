@@ -5,6 +5,7 @@
 
 use super::broker::{Broker, Contender, Home};
 use super::case::{Case, Disk, Durability};
+use super::cluster::Cluster;
 use super::row::Row;
 use super::session::{Run, Session};
 use super::{kafka, machine, process, report, stage, turn, warm_up};
@@ -16,41 +17,31 @@ pub fn run(session: &mut Session) -> Done {
     let mut schedule = session.options.schedule();
     schedule.retain(|(_, row)| row.stage().is_some());
     let has_kafka = !schedule.is_empty() && session.options.contenders.contains(&Contender::Kafka);
-    let home = has_kafka
-        .then(|| home(session, Contender::Kafka, Disk::Local))
-        .transpose()?;
-    let mut kafka = home.as_ref().map(|home| start(session, home)).transpose()?;
+    let mut clusters = Vec::new();
+    if has_kafka {
+        clusters.push(start(session, Contender::Kafka, Disk::Local)?);
+    }
     for rows in schedule.chunk_by(|one, next| one.0 == next.0) {
         let disk = rows[0].0;
-        if let Err(why) = run_on(session, disk, rows, kafka.as_mut()) {
+        if let Err(why) = run_on(session, disk, rows, &mut clusters) {
             session.fail(format!("brokers in turns, {} disk: {why}", disk.name()));
         }
+        clusters.retain(|cluster| !cluster.contender().is_ringlog());
     }
     Ok(())
 }
 
 /// Each disk gets new ringlogs, because one with two log directories would be another configuration.
-fn run_on(
-    session: &mut Session,
-    disk: Disk,
-    rows: &[(Disk, Row)],
-    mut kafka: Option<&mut Broker<'_>>,
-) -> Done {
-    if let Some(kafka) = &mut kafka {
-        revive(session, kafka);
+fn run_on(session: &mut Session, disk: Disk, rows: &[(Disk, Row)], clusters: &mut Vec<Cluster>) -> Done {
+    if let Some(kafka) = clusters.first_mut() {
+        kafka.revive(session);
         kafka::select_disk(session, kafka, disk)?;
     }
-    let ringlogs = session.options.contenders.iter().filter(|who| who.is_ringlog());
-    let homes: Vec<Home> = ringlogs
-        .map(|who| home(session, *who, disk))
-        .collect::<Done<_>>()?;
-    let ringlogs = homes
-        .iter()
-        .map(|home| start(session, home))
-        .collect::<Done<_>>()?;
+    for contender in session.options.contenders.iter().filter(|who| who.is_ringlog()) {
+        clusters.push(start(session, *contender, disk)?);
+    }
     let mut turns = Turns {
-        ringlogs,
-        kafka,
+        clusters,
         disk,
         place: &session.place(disk),
     };
@@ -61,42 +52,24 @@ fn run_on(
     Ok(())
 }
 
-fn home(session: &Session, contender: Contender, disk: Disk) -> Done<Home> {
+fn start(session: &Session, contender: Contender, disk: Disk) -> Done<Cluster> {
+    session.progress(&format!("starting and warming {}", contender.name()));
     let home = match contender {
         Contender::Kafka => Home::of_kafka_on_all_disks(session)?,
         _ => Home::make(session, contender, &session.place(disk))?,
     };
-    home.for_turns()
+    let cluster = Cluster::start(vec![home.for_turns()?])?;
+    warm_up::run(session, &cluster)?;
+    Ok(cluster)
 }
 
-fn start<'home>(session: &Session, home: &'home Home) -> Done<Broker<'home>> {
-    session.progress(&format!("starting and warming {}", home.contender.name()));
-    let broker = home.start()?;
-    warm_up::run(session, &broker)?;
-    Ok(broker)
-}
-
-/// Restarts a broker that has ended, so that a crash costs only its own row.
-fn revive(session: &mut Session, broker: &mut Broker<'_>) {
-    if broker.is_running() {
-        return;
-    }
-    let home = broker.home();
-    session.fail(format!("{} has ended:\n{}", home.contender.name(), broker.said()));
-    match home.start() {
-        Ok(restarted) => *broker = restarted,
-        Err(why) => session.fail(why),
-    }
-}
-
-struct Turns<'a, 'kafka> {
-    ringlogs: Vec<Broker<'a>>,
-    kafka: Option<&'a mut Broker<'kafka>>,
+struct Turns<'a> {
+    clusters: &'a mut [Cluster],
     disk: Disk,
     place: &'a Path,
 }
 
-impl Turns<'_, '_> {
+impl Turns<'_> {
     /// A failure ends the row after its round, because a repetition could wait for the same timeouts.
     fn measure_row(&mut self, session: &mut Session, row: Row) {
         if !session.begin_round(self.disk, row, 0) {
@@ -119,14 +92,14 @@ impl Turns<'_, '_> {
         session: &mut Session,
         row: Row,
         what: &str,
-        step: fn(&Session, &Broker<'_>, Row) -> Done,
+        step: fn(&Session, &Cluster, Row) -> Done,
     ) {
-        for broker in self.brokers() {
-            if let Err(why) = step(session, broker, row) {
+        for cluster in self.clusters.iter() {
+            if let Err(why) = step(session, cluster, row) {
                 session.fail(format!(
                     "{what} {}, {}: {why}",
                     row.name(),
-                    broker.home().contender.name()
+                    cluster.contender().name()
                 ));
             }
         }
@@ -146,45 +119,45 @@ impl Turns<'_, '_> {
                 };
                 if !run.attempt(session, |session| self.take_turn(&run, session, durability)) {
                     // A ringlog that hangs would fail all later rows, and its restart costs little.
-                    let own = self
-                        .ringlogs
-                        .iter_mut()
-                        .filter(|broker| broker.home().contender == contender);
-                    own.for_each(Broker::kill_in_place);
+                    for cluster in self.clusters.iter_mut() {
+                        if cluster.contender() == contender && contender.is_ringlog() {
+                            cluster.brokers.iter_mut().for_each(Broker::kill);
+                        }
+                    }
                     self.revive(session);
                 }
             }
         }
     }
 
-    fn take_turn(&self, run: &Run<'_>, session: &mut Session, durability: Durability) -> Done {
+    fn take_turn(&mut self, run: &Run<'_>, session: &mut Session, durability: Durability) -> Done {
         let (own, waiting): (Vec<_>, Vec<_>) = self
-            .brokers()
-            .partition(|broker| broker.home().contender == run.contender);
-        let broker = own.first().ok_or("the broker was not started")?;
-        let measured = stage::begin_turn(session, broker, run.case, durability)
-            .and_then(|()| self.measure(run, session, broker, &waiting, durability));
-        measured.and(stage::end_turn(session, broker, run.case.row))
+            .clusters
+            .iter_mut()
+            .partition(|cluster| cluster.contender() == run.contender);
+        let cluster = own.into_iter().next().ok_or("the broker was not started")?;
+        let waiting = Vec::from_iter(waiting.iter().flat_map(|cluster| cluster.pids()));
+        let measured = stage::begin_turn(session, cluster, run.case, durability)
+            .and_then(|()| Turns::measure(run, session, cluster, &waiting, durability));
+        measured.and(stage::end_turn(session, cluster, run.case.row))
     }
 
+    /// `waiting` has the process ids of the other contender.
     fn measure(
-        &self,
         run: &Run<'_>,
         session: &mut Session,
-        broker: &Broker<'_>,
-        waiting: &[&Broker<'_>],
+        cluster: &mut Cluster,
+        waiting: &[u32],
         durability: Durability,
     ) -> Done {
         // No turn may pay for the write-back of an earlier one.
-        machine::sync(self.place)?;
+        machine::sync(run.place)?;
         let waiting_seconds = || {
-            let seconds = waiting
-                .iter()
-                .filter_map(|broker| process::cpu_seconds(broker.pid()).ok());
+            let seconds = waiting.iter().filter_map(|pid| process::cpu_seconds(*pid).ok());
             seconds.sum::<f64>()
         };
         let (began, before) = (Instant::now(), waiting_seconds());
-        turn::measure(run, session, broker, durability)?;
+        turn::measure(run, session, cluster, durability)?;
         if !waiting.is_empty() {
             let share = (waiting_seconds() - before) / began.elapsed().as_secs_f64();
             run.add(
@@ -197,14 +170,9 @@ impl Turns<'_, '_> {
         Ok(())
     }
 
-    fn brokers(&self) -> impl Iterator<Item = &Broker<'_>> {
-        self.ringlogs.iter().chain(self.kafka.as_deref())
-    }
-
     fn revive(&mut self, session: &mut Session) {
-        self.ringlogs
+        self.clusters
             .iter_mut()
-            .for_each(|broker| revive(session, broker));
-        self.kafka.iter_mut().for_each(|broker| revive(session, broker));
+            .for_each(|cluster| cluster.revive(session));
     }
 }

@@ -1,7 +1,8 @@
 //! Warms the brokers that take turns.
 
-use super::broker::{BROKER_CORE, Broker, Contender, LOAD_CORE};
+use super::broker::{BROKER_CORE, Contender, LOAD_CORE};
 use super::case::{Disk, Durability};
+use super::cluster::Cluster;
 use super::load::{Length, Load};
 use super::row::Row;
 use super::session::Session;
@@ -18,22 +19,23 @@ const SEGMENTS: &str = "segment.bytes=5242880";
 const ROW_WINDOWS_MAX: usize = 3;
 
 /// ringlog only needs to create its journal and its buffers. Kafka gets all loads, until its compiler is nearly idle.
-pub fn run(session: &Session, broker: &Broker<'_>) -> Done {
+pub fn run(session: &Session, cluster: &Cluster) -> Done {
     let scale = &session.options.scale;
-    if broker.home().contender.is_ringlog() {
+    if cluster.contender().is_ringlog() {
         let length = Length::Seconds(Duration::ZERO, scale.turn);
-        turn::load(Row::Spread100x15)?.run(session, broker, TOPIC, length)?;
-        return stage::remove(session, broker, TOPIC);
+        turn::load(Row::Spread100x15)?.run(session, cluster, TOPIC, length)?;
+        return stage::remove(session, cluster, TOPIC);
     }
-    kafka::select_disk(session, broker, Disk::Local)?;
+    kafka::select_disk(session, cluster, Disk::Local)?;
     // With a second core, the compiler gets about twice as far in the same time.
-    pin(broker, &format!("{BROKER_CORE},{LOAD_CORE}"))?;
+    pin(cluster, &format!("{BROKER_CORE},{LOAD_CORE}"))?;
     let began = Instant::now();
     while began.elapsed() < scale.warm_max {
-        let compiler = Compiler::watch(broker);
+        let compiler = Compiler::watch(cluster);
         for durability in Durability::ALL {
             // A Kafka that is not warm shows in the marks of its figures.
-            if let Err(why) = cycle(session, broker, durability).and(stage::remove(session, broker, TOPIC)) {
+            if let Err(why) = cycle(session, cluster, durability).and(stage::remove(session, cluster, TOPIC))
+            {
                 eprintln!("   a load of the warm-up failed: {why}");
             }
         }
@@ -43,14 +45,14 @@ pub fn run(session: &Session, broker: &Broker<'_>) -> Done {
             break;
         }
     }
-    pin(broker, BROKER_CORE)
+    pin(cluster, BROKER_CORE)
 }
 
 /// A new load makes a JVM compile further code, and compile some again.
-pub fn for_row(session: &Session, broker: &Broker<'_>, row: Row, load: &Load) -> Done {
+pub fn for_row(session: &Session, cluster: &Cluster, row: Row, load: &Load) -> Done {
     for _ in 0..ROW_WINDOWS_MAX {
-        let compiler = Compiler::watch(broker);
-        load.run(session, broker, row.name(), window(session))?;
+        let compiler = Compiler::watch(cluster);
+        load.run(session, cluster, row.name(), window(session))?;
         if !compiler.is_busy() || session.options.scale.is_quick {
             break;
         }
@@ -59,9 +61,9 @@ pub fn for_row(session: &Session, broker: &Broker<'_>, row: Row, load: &Load) ->
 }
 
 /// The topic is new each time, as in a turn. Compiled code that has never seen an empty log would be discarded at the first one.
-fn cycle(session: &Session, broker: &Broker<'_>, durability: Durability) -> Done {
+fn cycle(session: &Session, cluster: &Cluster, durability: Durability) -> Done {
     let configs = [SEGMENTS, durability.topic_config(Contender::Kafka)];
-    stage::create(session, broker, TOPIC, PARTITIONS, &configs)?;
+    stage::create(session, cluster, TOPIC, PARTITIONS, &configs)?;
     for row in [
         Row::Spread6x15,
         Row::Spread100x63,
@@ -76,7 +78,7 @@ fn cycle(session: &Session, broker: &Broker<'_>, durability: Durability) -> Done
             _ => turn::load(row)?,
         };
         let load = configs.iter().copied().fold(load, Load::topic_config);
-        load.run(session, broker, TOPIC, window(session))?;
+        load.run(session, cluster, TOPIC, window(session))?;
     }
     Ok(())
 }
@@ -86,9 +88,11 @@ fn window(session: &Session) -> Length {
 }
 
 /// The second call reaches threads that began during the first. A call fails if a thread ends meanwhile.
-fn pin(broker: &Broker<'_>, cores: &str) -> Done {
-    let pid = broker.pid().to_string();
-    let all_threads = || shell::output(shell::program("taskset").args(["-acp", cores, &pid])).map(drop);
-    let _ = all_threads();
-    all_threads().or_else(|_| all_threads())
+fn pin(cluster: &Cluster, cores: &str) -> Done {
+    cluster.pids().try_for_each(|pid| {
+        let pid = pid.to_string();
+        let all_threads = || shell::output(shell::program("taskset").args(["-acp", cores, &pid])).map(drop);
+        let _ = all_threads();
+        all_threads().or_else(|_| all_threads())
+    })
 }

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::compare::{Broker, Home};
+use crate::compare::{Broker, Cluster, Home};
 use crate::ports::free_port;
 use crate::shell::{self, Done};
 
@@ -102,9 +102,7 @@ fn of_cluster(binary: &Path, shards: usize) -> Done<u64> {
             .with_settings(&timeouts))
     });
     let homes = homes.collect::<Done<Vec<_>>>()?;
-    let spawned = homes.iter().map(Home::spawn).collect::<Done<Vec<_>>>()?;
-    let brokers = spawned.into_iter().map(Broker::wait_until_ready);
-    REPLICATED.count(binary, &brokers.collect::<Done<Vec<_>>>()?, 1)
+    REPLICATED.count(binary, &Cluster::start(homes)?.brokers, 1)
 }
 
 fn counted_home(binary: &Path, name: &str) -> Done<Home> {
@@ -127,7 +125,7 @@ fn judge(what: &str, each: u64, budget: u64) -> Done {
 
 impl Load {
     /// The instructions of all brokers for each record. callgrind numbers the dumps of a process, from 1.
-    fn count(&self, binary: &Path, brokers: &[Broker<'_>], dump: u32) -> Done<u64> {
+    fn count(&self, binary: &Path, brokers: &[Broker], dump: u32) -> Done<u64> {
         let control = |flag| {
             let pids = brokers.iter().map(|broker| broker.pid().to_string());
             shell::output(shell::program("callgrind_control").arg(flag).args(pids))
