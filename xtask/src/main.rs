@@ -36,7 +36,7 @@ usage: cargo xtask COMMAND
   fix                                        format, apply clippy's suggestions, generate documents
   package [KIND]...                          build the Debian package, the tarball and the container image (`package help`)
   fuzz-smoke [SECONDS]                       run each fuzz target under libFuzzer for a short time (default 15 s)
-  compare [ROW]... [--quick]                 measure ringlog and Apache Kafka (`compare help`)
+  compare [SET] [ROW]... [--quick]           measure ringlog and Apache Kafka (`compare help`)
   cluster [ROW]... [--quick]                 measure three brokers and three-node Kafka (`cluster help`)
   console screenshots|figures                take the manual's pictures of the console, or measure it (`console help`)
   tiered [ROW]...                            measure tiered storage: replay, compressed, folder, idle, outage, hot

@@ -43,7 +43,7 @@ pub fn measure(run: &Run<'_>, session: &mut Session, cluster: &Cluster, load: Lo
     // A broker could read faster by starving the producers.
     let records_per_s = report.series("", "records_per_s")?.rate(&reading, f64::INFINITY);
     session.marks = turn::marks(&compiler, &report, Some(records_per_s));
-    let name = turn::title(run.case.row);
+    let name = turn::title(run.case.row, cluster);
     run.add(session, &name, RATE, rate);
     run.add(session, &name, P99, report.milliseconds("p99_us")?);
     run.add(

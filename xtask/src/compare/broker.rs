@@ -1,9 +1,10 @@
-//! A broker process on core 0, with its own data directory.
+//! A broker process with its own data directory.
 
 use super::case::Disk;
-use super::kafka;
+use super::certificate::Certificate;
 use super::place::Folder;
 use super::session::Session;
+use super::{kafka, process};
 use crate::ports::free_port;
 use crate::shell::{self, Done};
 use std::fs;
@@ -12,12 +13,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant, SystemTime};
 
-/// The longest time for a broker to start.
+/// The longest time for a broker to start or to stop.
 const TIMEOUT: Duration = Duration::from_secs(300);
 const POLL: Duration = Duration::from_millis(20);
-/// The core of the broker, and the core of the load.
+/// The core of a single broker, and the core of its load.
 pub const BROKER_CORE: &str = "0";
 pub const LOAD_CORE: &str = "1";
+/// Several brokers share both cores with their load.
+pub const BOTH_CORES: &str = "0,1";
 /// Shards for cores that the machine lacks are not pinned, and so share the core of their process.
 const FIRST_ABSENT_CORE: usize = 900;
 /// The cache is full during a turn, as under a lasting load. A shard with less than 32 MiB copies more.
@@ -52,10 +55,14 @@ impl Contender {
 pub struct Home {
     pub contender: Contender,
     pub port: u16,
-    second_port: u16,
+    /// Has a listener only if the session has a certificate.
+    pub tls_port: u16,
+    admin_port: u16,
+    pub cores: &'static str,
     folder: Folder,
     /// Has Kafka's second log directory.
     cloud_folder: Option<Folder>,
+    has_tls: bool,
     jars: Option<PathBuf>,
     binary: PathBuf,
     shards: usize,
@@ -66,36 +73,65 @@ pub struct Home {
 }
 
 impl Home {
-    /// Creates an empty one below `place`.
+    /// Creates an empty one below `place`, for a single broker.
     pub fn make(session: &Session, contender: Contender, place: &Path) -> Done<Home> {
-        Home::of_ringlog(&session.binary, place, contender.name())?.for_contender(session, contender)
+        Home::of_ringlog(&session.binary, place, contender.name())?.for_contender(
+            session,
+            contender,
+            1,
+            &voters(1)?,
+        )
     }
 
-    /// Creates the folders of a Kafka with a log directory on each disk of the run.
-    pub fn of_kafka_on_all_disks(session: &Session) -> Done<Home> {
-        let name = Contender::Kafka.name();
-        let cloud = session.cloud_disk.as_ref();
-        let home = Home {
-            cloud_folder: cloud
-                .map(|disk| Folder::make(disk.mount_point(), name))
-                .transpose()?,
-            ..Home::of_ringlog(&session.binary, &session.place(Disk::Local), name)?
+    /// Creates the homes of a cluster that takes turns. ringlog's are on `disk`, and Kafka has a log directory on each disk of the run.
+    pub fn of_cluster(session: &Session, contender: Contender, disk: Disk) -> Done<Vec<Home>> {
+        let voters = voters(session.options.suite.broker_count())?;
+        let places = session.places(if contender.is_ringlog() { disk } else { Disk::Local });
+        let home = |(index, place): (usize, &PathBuf)| {
+            let name = format!("{}-{}", contender.name(), index + 1);
+            let cloud = session.cloud_disks.get(index).filter(|_| !contender.is_ringlog());
+            let home = Home {
+                cloud_folder: cloud
+                    .map(|disk| Folder::make(disk.mount_point(), &name))
+                    .transpose()?,
+                ..Home::of_ringlog(&session.binary, place, &name)?
+            };
+            home.for_contender(session, contender, index + 1, &voters)?
+                .for_turns()
         };
-        home.for_contender(session, Contender::Kafka)
+        places.iter().enumerate().map(home).collect()
     }
 
-    fn for_contender(mut self, session: &Session, contender: Contender) -> Done<Home> {
+    fn for_contender(
+        mut self,
+        session: &Session,
+        contender: Contender,
+        node_id: usize,
+        voters: &[String],
+    ) -> Done<Home> {
         let options = &session.options;
         self.contender = contender;
         self.shards = options.shards;
         self.jars.clone_from(&session.jars);
-        self.settings.clone_from(&options.settings);
+        self.has_tls = session.certificate.is_some();
+        let tls = Vec::from_iter(
+            session
+                .certificate
+                .iter()
+                .flat_map(Certificate::broker_properties),
+        );
+        self.settings = [tls.as_slice(), &options.settings].concat();
+        if voters.len() > 1 {
+            self.cores = BOTH_CORES;
+            let store = format!("ringlog.store=quorum://{}", voters.join(","));
+            self.settings.extend([store, format!("node.id={node_id}")]);
+        }
         match contender {
             Contender::Other => {
                 self.binary = options.other_binary.clone().unwrap_or(self.binary);
                 self.settings.extend_from_slice(&options.other_settings);
             }
-            Contender::Kafka => kafka::prepare(self.jars()?, &self, self.second_port)?,
+            Contender::Kafka => kafka::prepare(self.jars()?, &self, node_id, voters, &tls)?,
             Contender::Ringlog => {}
         }
         Ok(self)
@@ -106,8 +142,11 @@ impl Home {
         Ok(Home {
             contender: Contender::Ringlog,
             port: free_port()?,
-            second_port: free_port()?,
+            tls_port: free_port()?,
+            admin_port: free_port()?,
+            cores: BROKER_CORE,
             folder: Folder::make(place, name)?,
+            has_tls: false,
             jars: None,
             binary: binary.to_owned(),
             shards: 1,
@@ -134,7 +173,7 @@ impl Home {
 
     /// Both brokers apply retention every second, not every five minutes. The files of a deleted topic stay for 0.1 s, not a minute.
     /// A new group waits 0.2 s for its members, not 3 s.
-    pub fn for_turns(mut self) -> Done<Home> {
+    fn for_turns(mut self) -> Done<Home> {
         let properties = [
             "log.retention.check.interval.ms=1000",
             "log.segment.delete.delay.ms=100",
@@ -148,6 +187,15 @@ impl Home {
         self.settings
             .splice(..0, properties.map(str::to_owned).into_iter().chain([cache]));
         Ok(self)
+    }
+
+    /// The listeners for clients, as the value of the property `listeners`.
+    pub fn listeners(&self) -> String {
+        let plain = format!("PLAINTEXT://127.0.0.1:{}", self.port);
+        match self.has_tls {
+            true => format!("{plain},SSL://127.0.0.1:{}", self.tls_port),
+            false => plain,
+        }
     }
 
     pub fn path(&self) -> &Path {
@@ -191,19 +239,19 @@ impl Home {
     }
 
     fn process(&self) -> Done<(Child, SystemTime)> {
-        let mut command = pinned(BROKER_CORE);
+        let mut command = pinned(self.cores);
         command.args(&self.wrapper);
-        let address = format!("127.0.0.1:{}", self.port);
         match self.contender {
             Contender::Ringlog | Contender::Other => {
                 command.arg(&self.binary);
                 let cores = match self.shards {
-                    1 => BROKER_CORE.to_owned(),
+                    1 if self.cores == BROKER_CORE => BROKER_CORE.to_owned(),
                     count => format!("{FIRST_ABSENT_CORE}-{}", FIRST_ABSENT_CORE + count - 1),
                 };
-                command.args(["serve", "--cores", &cores, "--listen", &address, "--data-dir"]);
+                command.args(["serve", "--cores", &cores, "--data-dir"]);
                 command.arg(self.path().join("data"));
-                command.args(["--admin", &format!("127.0.0.1:{}", self.second_port)]);
+                command.args(["--admin", &format!("127.0.0.1:{}", self.admin_port)]);
+                command.args(["--set", &format!("listeners={}", self.listeners())]);
                 for setting in &self.settings {
                     command.args(["--set", setting]);
                 }
@@ -282,6 +330,23 @@ impl Broker {
         lines.get(from..).unwrap_or_default().join("\n")
     }
 
+    /// Stops the broker with SIGTERM, so that it moves its leaders first.
+    pub fn stop(&mut self) -> Done {
+        process::terminate(self.pid())?;
+        let began = Instant::now();
+        while self.is_running() {
+            if began.elapsed() > TIMEOUT {
+                return Err(format!(
+                    "{} did not stop:\n{}",
+                    self.home.contender.name(),
+                    self.said()
+                ));
+            }
+            std::thread::sleep(POLL);
+        }
+        Ok(())
+    }
+
     /// Starts a new process on the same data, without waiting until it is ready.
     pub fn respawn(&mut self) -> Done {
         self.kill();
@@ -302,8 +367,15 @@ impl Drop for Broker {
     }
 }
 
-/// Prefix of a command that runs on this core only and is killed when this process ends.
-pub fn pinned(core: &str) -> Command {
+/// The voters of a metadata quorum, each as `ID@HOST:PORT`.
+fn voters(count: usize) -> Done<Vec<String>> {
+    (1..=count)
+        .map(|id| Ok(format!("{id}@127.0.0.1:{}", free_port()?)))
+        .collect()
+}
+
+/// Prefix of a command that runs on these cores only and is killed when this process ends.
+pub fn pinned(cores: &str) -> Command {
     let mut command = if shell::have("setpriv") {
         let mut command = shell::program("setpriv");
         command.args(["--pdeathsig", "KILL", "taskset"]);
@@ -311,6 +383,6 @@ pub fn pinned(core: &str) -> Command {
     } else {
         shell::program("taskset")
     };
-    command.args(["-c", core]);
+    command.args(["-c", cores]);
     command
 }

@@ -1,9 +1,9 @@
 //! Estimates durations, so that a run can keep its time limit. The seconds are those of two slow virtual cores.
 
 use super::broker::Contender;
-use super::case::Durability;
 use super::options::Options;
 use super::row::Row;
+use super::stage::Stage;
 use std::time::Duration;
 
 /// Formatting Kafka's storage, and starting it.
@@ -45,7 +45,7 @@ pub fn round(options: &Options, row: Row) -> Duration {
     let scale = &options.scale;
     let workload_s = match row {
         Row::Backlog => 2.0 * WORKLOAD_S + scale.backlog_bytes as f64 / BACKLOG_BYTES_PER_S,
-        Row::Keys | Row::Consumers => WORKLOAD_S,
+        _ if row.stage() == Some(Stage::OfWorkload) => WORKLOAD_S,
         _ => 0.0,
     };
     let turn = (scale.warm_of(row) + scale.turn).as_secs_f64() + workload_s;
@@ -57,8 +57,11 @@ pub fn round(options: &Options, row: Row) -> Duration {
         };
         match row {
             Row::Recover => 2.2 * start + scale.restart_bytes as f64 / FILL_BYTES_PER_S,
+            Row::Rolling => {
+                options.suite.broker_count() as f64 * (start + scale.downtime.as_secs_f64() + TOPIC_S)
+            }
             Row::Disk => 9.0 + 7.0 * scale.disk_each.as_secs_f64(),
-            _ => Durability::ALL.len() as f64 * (TOPIC_S + turn),
+            _ => options.suite.durabilities().len() as f64 * (TOPIC_S + turn),
         }
     };
     Duration::from_secs_f64(options.contenders_of(row).into_iter().map(seconds).sum())

@@ -6,7 +6,11 @@ use super::case::Case;
 /// Units that the summary looks for.
 pub const RATE: &str = "MB/s";
 pub const CPU: &str = "CPU s/GB";
+pub const CORES: &str = "busy cores";
+pub const P50: &str = "p50 ms";
 pub const P99: &str = "p99 ms";
+pub const MAX: &str = "max ms";
+pub const SECONDS: &str = "seconds";
 pub const TIME: &str = "ms";
 pub const WRITTEN: &str = "bytes written per byte";
 pub const MEMORY: &str = "MiB resident";
@@ -17,16 +21,18 @@ pub enum Mark {
     Saturated,
     Unsteady,
     Overloaded,
+    Stalled,
 }
 
 impl Mark {
-    pub const ALL: [Mark; 3] = [Mark::Saturated, Mark::Unsteady, Mark::Overloaded];
+    pub const ALL: [Mark; 4] = [Mark::Saturated, Mark::Unsteady, Mark::Overloaded, Mark::Stalled];
 
     pub fn sign(self) -> char {
         match self {
             Mark::Saturated => '*',
             Mark::Unsteady => '+',
             Mark::Overloaded => '!',
+            Mark::Stalled => '#',
         }
     }
 
@@ -36,11 +42,12 @@ impl Mark {
 
     pub fn meaning(self) -> &'static str {
         match self {
-            Mark::Saturated => "The load used its whole core: the broker may be faster.",
+            Mark::Saturated => "The load's core was full: the broker may be faster.",
             Mark::Unsteady => "The broker was still warming up: it may become faster.",
             Mark::Overloaded => {
                 "The broker did not keep the rate of the producers. Their latency is that of a queue, and readers had less competition."
             }
+            Mark::Stalled => "The broker stalled while the cores and the disks were idle. The row is void.",
         }
     }
 }
@@ -73,14 +80,14 @@ impl Figure {
         }
     }
 
-    /// A mark counts if at least half of the rounds have it. Fewer rounds do not decide the median.
+    /// A mark counts if at least half of the rounds have it. Fewer rounds do not decide the median. A stall counts in any round.
     pub fn has(&self, contender: Contender, mark: Mark) -> bool {
         let marked = self
             .marks
             .iter()
             .filter(|found| **found == (contender, mark))
             .count();
-        marked > 0 && marked * 2 >= self.rounds(contender).len()
+        marked > 0 && (mark == Mark::Stalled || marked * 2 >= self.rounds(contender).len())
     }
 
     /// The median with its marks, as markdown.
@@ -95,14 +102,14 @@ impl Figure {
         used.map(Mark::sign).collect()
     }
 
-    fn is_marked(&self, mark: Mark) -> bool {
+    pub fn is_marked(&self, mark: Mark) -> bool {
         Contender::ALL.iter().any(|who| self.has(*who, mark))
     }
 
-    /// ringlog's median divided by that of Kafka, or of the second ringlog.
+    /// ringlog's median divided by that of Kafka, or of the second ringlog. A void row has no ratio.
     pub fn ratio(&self) -> Option<f64> {
         let rival = self.median(Contender::Kafka).or(self.median(Contender::Other))?;
-        (rival > 0.0).then_some(self.median(Contender::Ringlog)? / rival)
+        (rival > 0.0 && !self.is_marked(Mark::Stalled)).then_some(self.median(Contender::Ringlog)? / rival)
     }
 }
 
@@ -232,6 +239,13 @@ mod tests {
         assert_eq!(figure.cell(Contender::Kafka).as_deref(), Some("3\\+"));
         assert_eq!(figure.cell(Contender::Ringlog).as_deref(), Some("1"));
         assert!(legend(&[&figure]).contains("warming up"));
+    }
+
+    #[test]
+    fn a_stall_in_one_round_leaves_no_ratio() {
+        let mut figure = figure(&[1.0], Contender::Kafka, &[2.0, 3.0, 4.0]);
+        figure.marks.push((Contender::Kafka, Mark::Stalled));
+        assert_eq!(figure.ratio(), None);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! One Apache Kafka broker, which is also the controller, with the JVM options of Kafka's start script.
+//! An Apache Kafka broker, which is also a controller, with the JVM options of Kafka's start script.
 
 use super::broker::Home;
 use super::case::Disk;
@@ -27,18 +27,23 @@ const JVM: [&str; 10] = [
 /// Kafka prints this when it is ready.
 pub const READY: &str = "Kafka Server started";
 
-/// Writes the properties and formats the storage. Addresses, single replicas and two delays differ from Kafka's defaults. By default, Kafka
-/// deletes the files of a deleted topic after a minute, which would be during the measurement of the next topic.
-pub fn prepare(jars: &Path, home: &Home, controller: u16) -> Done {
-    let (properties, port) = (home.path().join("server.properties"), home.port);
+/// Writes the properties and formats the storage. Addresses, the replicas of a single broker and two delays differ from Kafka's defaults. By
+/// default, Kafka deletes the files of a deleted topic after a minute, which would be during the measurement of the next topic.
+pub fn prepare(jars: &Path, home: &Home, node_id: usize, voters: &[String], further: &[String]) -> Done {
+    let properties = home.path().join("server.properties");
+    let (_, controller) = voters[node_id - 1]
+        .split_once('@')
+        .ok_or("a voter has no address")?;
+    let (replicas, voters, listeners) = (voters.len(), voters.join(","), home.listeners());
     let log_dirs = Vec::from_iter(home.paths().map(|path| path.join("data").display().to_string()));
     let text = format!(
-        "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@127.0.0.1:{controller}\n\
-         controller.listener.names=CONTROLLER\nlisteners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}\n\
-         listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT\nlog.dirs={}\n\
-         offsets.topic.replication.factor=1\ntransaction.state.log.replication.factor=1\ntransaction.state.log.min.isr=1\n\
-         log.initial.task.delay.ms=1000\nlog.segment.delete.delay.ms=1000\n",
-        log_dirs.join(",")
+        "process.roles=broker,controller\nnode.id={node_id}\ncontroller.quorum.voters={voters}\n\
+         controller.listener.names=CONTROLLER\nlisteners={listeners},CONTROLLER://{controller}\n\
+         listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT\nlog.dirs={}\n\
+         offsets.topic.replication.factor={replicas}\ntransaction.state.log.replication.factor=1\ntransaction.state.log.min.isr=1\n\
+         log.initial.task.delay.ms=1000\nlog.segment.delete.delay.ms=1000\n{}\n",
+        log_dirs.join(","),
+        further.join("\n")
     );
     fs::write(&properties, text).map_err(|why| format!("{}: {why}", properties.display()))?;
     let mut format = shell::program("java");

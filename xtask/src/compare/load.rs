@@ -1,7 +1,8 @@
-//! Runs `ringlog bench` on core 1 and reads its report.
+//! Runs `ringlog bench` and reads its report.
 
-use super::broker::{Broker, LOAD_CORE, pinned};
+use super::broker::{BOTH_CORES, Broker, LOAD_CORE, pinned};
 use super::cluster::Cluster;
+use super::process;
 use super::series::{self, Series};
 use super::session::Session;
 use crate::shell::{self, Done};
@@ -25,6 +26,7 @@ pub const DISK_RATE: &str = "the disk alone: synced writes of 64 KiB to written 
 pub struct Load {
     words: Vec<String>,
     topic_configs: Vec<String>,
+    has_tls: bool,
 }
 
 /// Length of a run.
@@ -33,6 +35,8 @@ pub enum Length {
     /// Warm-up that is not measured, then the measured time.
     Seconds(Duration, Duration),
     Records(u64),
+    /// Warm-up that is not measured, then the time until [`Running::stop`].
+    UntilStopped(Duration),
 }
 
 impl Load {
@@ -45,12 +49,19 @@ impl Load {
 
     /// Runs a file of `benches/workloads`.
     pub fn workload(name: &str) -> Load {
-        Load::new(&format!("run benches/workloads/{name}.yaml")).with(series::FINE)
+        Load::new(&format!("run benches/workloads/{name}.yaml"))
     }
 
     pub fn with(mut self, arguments: &str) -> Load {
         self.words.extend(Load::new(arguments).words);
         self
+    }
+
+    pub fn with_tls(self) -> Load {
+        Load {
+            has_tls: true,
+            ..self
+        }
     }
 
     /// Adds a config for the topic, which the run creates.
@@ -65,11 +76,13 @@ impl Load {
     }
 
     pub fn begin(&self, session: &Session, cluster: &Cluster, topic: &str, length: Length) -> Done<Running> {
-        let mut command = pinned(LOAD_CORE);
+        let replicas = cluster.brokers.len();
+        let mut command = pinned(if replicas == 1 { LOAD_CORE } else { BOTH_CORES });
         if session.options.time_limit.is_some() {
             let planned = match length {
                 Length::Seconds(warmup, measured) => warmup + measured,
                 Length::Records(_) => OVERDUE,
+                Length::UntilStopped(_) => 3 * OVERDUE,
             };
             command.args([
                 "timeout",
@@ -78,8 +91,24 @@ impl Load {
             ]);
         }
         command.arg(&session.binary).arg("bench").args(&self.words);
-        command.args(["--json", "--bootstrap", &cluster.bootstrap()]);
+        command.args(["--json", "--replication-factor", &replicas.to_string()]);
+        if self.has_tls {
+            let certificate = session
+                .certificate
+                .as_ref()
+                .ok_or("the brokers have no certificate")?;
+            command.arg("--command-config").arg(certificate.client_config());
+            command.args([
+                "--bootstrap",
+                &format!("127.0.0.1:{}", cluster.first().home().tls_port),
+            ]);
+        } else {
+            command.args(["--bootstrap", &cluster.bootstrap()]);
+        }
         let is_workload = self.words.first().is_some_and(|word| word == "run");
+        if is_workload || session.options.suite.has_only_defaults() {
+            command.args(series::FINE);
+        }
         if !is_workload {
             command.args(["--topic", topic]);
         }
@@ -98,6 +127,9 @@ impl Load {
             Length::Seconds(warmup, measured) => {
                 command.args(["--warmup", &warmup.as_secs_f64().to_string()]);
                 command.args(["--seconds", &measured.as_secs_f64().to_string()]);
+            }
+            Length::UntilStopped(warmup) => {
+                command.args(["--warmup", &warmup.as_secs_f64().to_string(), "--seconds", "inf"]);
             }
             Length::Records(records) => {
                 command.args(["--records", &records.to_string()]);
@@ -144,6 +176,7 @@ impl FirstAck {
 
 pub struct Running {
     line: String,
+    pid: u32,
     /// Reads the output meanwhile: a full pipe would stop the load.
     waiter: JoinHandle<io::Result<Output>>,
 }
@@ -156,13 +189,21 @@ pub fn start(mut command: std::process::Command) -> Done<Running> {
         .stderr(Stdio::piped())
         .spawn()
         .map_err(|why| format!("{line}: {why}"))?;
+    let pid = child.id();
     let waiter = thread::spawn(move || child.wait_with_output());
-    Ok(Running { line, waiter })
+    Ok(Running { line, pid, waiter })
 }
 
 impl Running {
     pub fn is_running(&self) -> bool {
         !self.waiter.is_finished()
+    }
+
+    pub fn stop(self) -> Done<Report> {
+        if self.is_running() {
+            process::terminate(self.pid)?;
+        }
+        self.finish()
     }
 
     pub fn finish(self) -> Done<Report> {
@@ -209,6 +250,16 @@ impl Report {
         series.ok_or_else(|| format!("no {of}/series in {}", self.json))
     }
 
+    /// The Unix time from which the series count. The load begins a fixed time after it has noted its settings.
+    pub fn start_unix_s(&self) -> Done<f64> {
+        let delay_s = if self.json["settings"]["command"] == "produce" {
+            0.02
+        } else {
+            0.2
+        };
+        Ok(self.number("settings/started_unix_ms")? / 1e3 + delay_s)
+    }
+
     /// The records per second that the producers were asked for.
     pub fn due_rate(&self) -> Option<f64> {
         let settings = &self.json["settings"];
@@ -227,7 +278,7 @@ impl Report {
     }
 
     /// A number that is used as a divisor.
-    fn counted(&self, key: &str) -> Done<f64> {
+    pub fn counted(&self, key: &str) -> Done<f64> {
         match self.number(key)? {
             0.0 => Err(format!("no {key} during the measurement: {}", self.json)),
             count => Ok(count),

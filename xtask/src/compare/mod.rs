@@ -1,24 +1,28 @@
 //! `cargo xtask compare`: measures ringlog beside Apache Kafka, or beside a second ringlog.
 //!
-//! The broker is pinned to core 0, the load (`ringlog bench`) to core 1. Only one broker is under load at a time. Because the speed of a
-//! shared machine changes, both brokers are measured in each round, and every other round begins with the second one. Tables show medians.
+//! A single broker is pinned to core 0, the load (`ringlog bench`) to core 1. Three brokers share both cores with the load. Only one
+//! contender is under load at a time. Because the speed of a shared machine changes, both are measured in each round, and every other round
+//! begins with the second one. Tables show medians.
 //!
 //! Turns last seconds, so the memory is scaled down with them: ringlog gets a small cache, and each disk a [`dirty_limit`].
 //!
-//! [`options`] is the command line, [`row`] lists the measurements, and a [`case`] is a row on one disk at one durability. [`estimate`]
-//! adds up their durations, and [`session`] is what they share. [`place`] creates data directories, [`broker`] and [`kafka`] start brokers
-//! there, [`load`] runs the load, and [`series`] reads its intervals.
+//! [`options`] is the command line, [`row`] lists the measurements, a [`suite`] is a set of them, and a [`case`] is a row on one disk at
+//! one durability. [`estimate`] adds up their durations, and [`session`] is what they share. [`place`] creates data directories, [`broker`]
+//! and [`kafka`] start the brokers of a [`cluster`] there, and [`certificate`] gives them TLS. [`load`] runs the load, and [`series`] reads
+//! its intervals.
 //!
 //! Most rows share their brokers, which [`turns`] starts and [`warm_up`] warms. A [`stage`] is the topic of a row, and a [`turn`] is one
-//! measurement on it, with the loads of [`spread`] and [`backlog`]. [`restart`] starts its own brokers. [`machine`] and [`process`] read
-//! the kernel's counters.
+//! measurement on it, with the loads of [`spread`], [`backlog`] and [`rolling`]. [`restart`] starts its own brokers. [`machine`] and
+//! [`process`] read the kernel's counters, and [`activity`] samples them.
 //!
 //! [`figures`] holds the results. [`report`] writes them, with [`summary`] and [`chart`]. [`profile`] shows where the broker spends its time.
 //! [`scaling`] repeats a session with more and more shards.
 
+mod activity;
 mod backlog;
 mod broker;
 mod case;
+mod certificate;
 mod chart;
 mod cluster;
 mod dirty_limit;
@@ -33,12 +37,14 @@ mod process;
 mod profile;
 mod report;
 mod restart;
+mod rolling;
 mod row;
 mod scaling;
 mod series;
 mod session;
 mod spread;
 mod stage;
+mod suite;
 mod summary;
 mod turn;
 mod turns;
@@ -53,8 +59,8 @@ use crate::shell::Done;
 
 pub fn run(arguments: &[String]) -> Done {
     let options = options::Options::parse(arguments)?;
-    match options.varies_shards {
-        true => scaling::run(&options),
-        false => session::Session::open(options)?.run(),
+    match options.suite {
+        suite::Suite::Shards => scaling::run(&options),
+        _ => session::Session::open(options)?.run(),
     }
 }

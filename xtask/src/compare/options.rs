@@ -3,29 +3,33 @@
 use super::broker::{CACHE_BYTES_PER_SHARD, Contender};
 use super::case::Disk;
 use super::row::Row;
-use super::scaling;
+use super::suite::Suite;
 use crate::shell::Done;
 use std::path::PathBuf;
 use std::time::Duration;
 
 pub const USAGE: &str = "\
-usage: cargo xtask compare [ROW]... [OPTION]...
+usage: cargo xtask compare [SET] [ROW]... [OPTION]...
 
 sets of rows:
   summary             the rows of README.md and docs/reference/performance.md (default; under 45 minutes)
   spread              6x15 100x15 retention 100x63 1000x2 (partitions x records a batch)
   shards              100x15 100x63 small, of ringlog alone with 1 to 16 shards; the result is a chart
+  replicas            100x15 100x63 light steady keys rolling, on three brokers with a cloud disk each (10 minutes)
+  encodings           tls lz4 zstd, on the local disk (5 minutes)
 
-rows:
+`replicas` and `encodings` give each broker its default durability. Rows after these words select from their set.
+
+rows of the summary:
   6x15 100x15 retention 100x63 1000x2 small light keys consumers backlog recover disk
 
   --quick             small data and short runs, to test the command; the figures mean nothing
-  --rounds N          interleaved rounds, of which the table has the median (default 3)
+  --rounds N          interleaved rounds, of which the table has the median (default 3; 1 for replicas and encodings)
   --minutes N         time limit: a row gets further rounds only while there is time for the first round of all
                       later rows (default 45 for the summary, otherwise none)
-  --disk DISK         local, cloud or both (default both); cloud is a model of AWS's gp3 with XFS, which needs root,
-                      xfsprogs and 8 GiB of memory. The row recover runs only on the local disk
-  --shards N          the shards of ringlog, which share one core (default 4)
+  --disk DISK         local, cloud or both (default: that of the set, or both); cloud is a model of AWS's gp3 with XFS,
+                      which needs root, xfsprogs and 8 GiB of memory (replicas: 12). The row recover runs only on the local disk
+  --shards N          the shards of each ringlog, which share the broker's cores (default 4)
   --target BROKER     ringlog, kafka or both (default both)
   --against FILE      compare with this ringlog instead of Kafka; its column is `other`
   --against-set K=V   a property of that ringlog, e.g. ringlog.io.backend=epoll; without --against, it is the same build
@@ -33,7 +37,7 @@ rows:
   --data-dir DIR      data directories of the brokers (default: the folder for temporary files)
   --binary FILE       the ringlog for broker and load (default: a release build)
   --perf              profile the broker during the measurement, and count its system calls afterwards
-  --write             write the summary, or the chart of shards, into docs/reference/performance.md and README.md
+  --write             write the figures of the set into docs/reference/performance.md, and the summary also into README.md
 
 For root, the run limits the dirty pages of each disk to 64 MiB, which also slows other programs that write there.
 All figures go to target/compare/compare.md. A ratio is ringlog's figure divided by the other broker's.";
@@ -42,6 +46,7 @@ const SUMMARY_TIME_LIMIT: Duration = Duration::from_secs(45 * 60);
 
 #[derive(Debug, Clone)]
 pub struct Options {
+    pub suite: Suite,
     pub rows: Vec<Row>,
     pub scale: Scale,
     pub rounds: usize,
@@ -51,8 +56,6 @@ pub struct Options {
     pub disks: Vec<Disk>,
     pub contenders: Vec<Contender>,
     pub shards: usize,
-    /// The run is repeated with several numbers of shards.
-    pub varies_shards: bool,
     /// Properties of every ringlog.
     pub settings: Vec<String>,
     /// Program and further properties of [`Contender::Other`].
@@ -77,6 +80,8 @@ pub struct Scale {
     /// A turn has a part that is not measured, and then the measured one.
     pub turn_warm: Duration,
     pub turn: Duration,
+    /// A rolling restart leaves each broker stopped for this time.
+    pub downtime: Duration,
     /// Bytes that the topic of the row `retention` retains.
     pub kept_bytes: u64,
     /// Size of the backlog. ringlog's cache and the dirty pages must hold much less.
@@ -92,8 +97,23 @@ pub struct Scale {
 
 impl Scale {
     /// The part of a turn that is not measured. The row of keys fills Kafka's core, so its latency needs longer to settle.
+    /// The topic of `steady` is new when its load begins, and Kafka's followers pause for a second if they fetch it too early.
     pub fn warm_of(&self, row: Row) -> Duration {
-        self.turn_warm * if row == Row::Keys { 5 } else { 1 }
+        match row {
+            Row::Keys => 5 * self.turn_warm,
+            Row::Steady => 3 * self.turn_warm,
+            _ => self.turn_warm,
+        }
+    }
+
+    /// `replicas` and `encodings` have one round of long turns, because Kafka's warm-up takes half of their time.
+    fn fit(&mut self, suite: Suite) {
+        match suite {
+            Suite::Summary | Suite::Shards => return,
+            Suite::Replicas => (self.warm_max, self.cloud_disk_mib) = (Duration::from_secs(250), 4 << 10),
+            Suite::Encodings => self.warm_max = Duration::from_secs(150),
+        }
+        self.turn = Duration::from_secs(10);
     }
 
     fn full() -> Scale {
@@ -103,6 +123,7 @@ impl Scale {
             warm_max: Duration::from_secs(210),
             turn_warm: Duration::from_secs(1),
             turn: Duration::from_secs(3),
+            downtime: Duration::from_secs(5),
             kept_bytes: 500 << 20,
             backlog_bytes: 400_000_000,
             cloud_disk_mib: 8 << 10,
@@ -119,6 +140,7 @@ impl Scale {
             warm_max: Duration::from_secs(1),
             turn_warm: Duration::from_millis(200),
             turn: Duration::from_millis(500),
+            downtime: Duration::from_millis(500),
             kept_bytes: 32 << 20,
             backlog_bytes: 50_000_000,
             cloud_disk_mib: 2 << 10,
@@ -132,14 +154,14 @@ impl Scale {
 impl Options {
     pub fn parse(arguments: &[String]) -> Done<Options> {
         let mut options = Options {
+            suite: Suite::Summary,
             rows: Vec::new(),
             scale: Scale::full(),
             rounds: 0,
             time_limit: None,
-            disks: vec![Disk::Cloud, Disk::Local],
+            disks: Vec::new(),
             contenders: vec![Contender::Ringlog, Contender::Kafka],
             shards: 4,
-            varies_shards: false,
             settings: Vec::new(),
             other_binary: None,
             other_settings: Vec::new(),
@@ -191,7 +213,12 @@ impl Options {
                 "--set" => options.settings.push(property(value()?)?),
                 "--perf" => options.perf = true,
                 "--write" => options.write = true,
-                "shards" => options.varies_shards = true,
+                "shards" | "replicas" | "encodings" if options.suite != Suite::Summary => {
+                    return Err("name only one of `shards`, `replicas` and `encodings`".into());
+                }
+                "shards" => options.suite = Suite::Shards,
+                "replicas" => options.suite = Suite::Replicas,
+                "encodings" => options.suite = Suite::Encodings,
                 name => match Row::named(name) {
                     Some(rows) => options.rows.extend(rows),
                     None => return Err(format!("{name}: no such row or option\n\n{USAGE}")),
@@ -203,14 +230,27 @@ impl Options {
 
     /// Adds the defaults that depend on other options, and rejects contradictions.
     fn completed(mut self) -> Done<Options> {
-        if self.varies_shards {
+        if self.suite == Suite::Shards {
             if !self.rows.is_empty() || self.other_binary.is_some() || !self.other_settings.is_empty() {
                 return Err("`shards` has its own rows, and measures one ringlog".into());
             }
-            (self.rows, self.contenders) = (scaling::ROWS.to_vec(), vec![Contender::Ringlog]);
+            self.contenders = vec![Contender::Ringlog];
+        }
+        let all_rows = self.suite.rows();
+        if let Some(row) = self.rows.iter().find(|row| !all_rows.contains(row)) {
+            return Err(format!(
+                "{}: this row belongs to another set\n\n{USAGE}",
+                row.name()
+            ));
         }
         if self.rows.is_empty() {
-            self.rows = Row::summary();
+            self.rows.clone_from(&all_rows);
+        }
+        if self.disks.is_empty() {
+            self.disks = self.suite.disks();
+        }
+        if self.suite.has_only_defaults() && self.disks.len() > 1 {
+            return Err("`replicas` and `encodings` run on one kind of disk: leave out --disk both".into());
         }
         self.rows.sort();
         self.rows.dedup();
@@ -218,9 +258,14 @@ impl Options {
             self.time_limit.get_or_insert(SUMMARY_TIME_LIMIT);
         }
         if self.rounds == 0 {
-            self.rounds = if self.scale.is_quick { 1 } else { 3 };
+            self.rounds = if self.scale.is_quick || self.suite.has_only_defaults() {
+                1
+            } else {
+                3
+            };
         }
         if !self.scale.is_quick {
+            self.scale.fit(self.suite);
             let cache_bytes = (self.shards * CACHE_BYTES_PER_SHARD) as u64;
             self.scale.backlog_bytes = self.scale.backlog_bytes.max(3 * cache_bytes);
         }
@@ -230,11 +275,13 @@ impl Options {
             }
             self.contenders = vec![Contender::Ringlog, Contender::Other];
         }
-        let is_summary = Row::summary().iter().all(|row| self.rows.contains(row))
-            && self.contenders == [Contender::Ringlog, Contender::Kafka];
-        let is_published = is_summary || self.varies_shards;
-        if self.write && (!is_published || self.scale.is_quick || self.perf || self.disks.len() < 2) {
-            return Err("--write needs `shards`, or the whole summary with ringlog and Kafka, on both disks, without --quick and --perf".into());
+        let has_contenders =
+            self.suite == Suite::Shards || self.contenders == [Contender::Ringlog, Contender::Kafka];
+        let is_whole = self.rows == all_rows && self.disks == self.suite.disks() && has_contenders;
+        if self.write && (!is_whole || self.scale.is_quick || self.perf) {
+            return Err(
+                "--write needs all rows, brokers and disks of a set, without --quick and --perf".into(),
+            );
         }
         if self.schedule().is_empty() {
             return Err("these rows run only on the local disk: leave out --disk cloud".into());
@@ -312,6 +359,13 @@ mod tests {
             "--shards 0",
             "shards small",
             "shards --quick --write",
+            "rolling",
+            "replicas tls",
+            "replicas encodings",
+            "replicas --disk both",
+            "replicas light --write",
+            "replicas --disk local --write",
+            "encodings --target ringlog --write",
             "--against old --write",
             "--against old --target kafka",
             "--against-set epoll",
@@ -325,6 +379,14 @@ mod tests {
             (5, vec![Contender::Ringlog])
         );
         assert_eq!(parse("--write").expect("a good line").rows, Row::summary());
+        assert_eq!(
+            parse("replicas --write").expect("a good line").rows,
+            Suite::Replicas.rows()
+        );
+        assert_eq!(
+            parse("keys replicas").expect("a good line").schedule(),
+            [(Disk::Cloud, Row::Keys)]
+        );
         assert_eq!(parse("--quick").expect("a good line").rounds, 1);
     }
 
@@ -351,8 +413,14 @@ mod tests {
 
     #[test]
     fn the_usage_names_every_row() {
-        for row in Row::named("all").expect("a set") {
-            assert!(USAGE.split_whitespace().any(|word| word == row.name()), "{row:?}");
+        for row in [Suite::Summary, Suite::Replicas, Suite::Encodings]
+            .into_iter()
+            .flat_map(Suite::rows)
+        {
+            assert!(
+                USAGE.split([' ', ',', '\n']).any(|word| word == row.name()),
+                "{row:?}"
+            );
         }
     }
 }

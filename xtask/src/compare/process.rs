@@ -1,8 +1,8 @@
-//! Reads figures of a process from `/proc`.
+//! Reads figures of a process from `/proc`, and signals it.
 
 use crate::shell::{self, Done};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Resident memory in KiB.
 pub fn rss_kib(pid: u32) -> Done<f64> {
@@ -28,17 +28,32 @@ pub fn cpu_seconds(pid: u32) -> Done<f64> {
     seconds_in(&stat).ok_or_else(|| format!("no processor time in {stat}"))
 }
 
-/// Processor time of a JVM's compiler threads so far, in seconds. Other processes have none.
+/// Processor time of a JVM's compiler threads so far, in seconds.
 pub fn compiler_seconds(pid: u32) -> f64 {
+    thread_seconds(&compiler_threads(pid))
+}
+
+/// The `stat` files of a JVM's compiler threads. Other processes have none.
+pub fn compiler_threads(pid: u32) -> Vec<PathBuf> {
     let threads = fs::read_dir(format!("/proc/{pid}/task"))
         .into_iter()
         .flatten()
         .flatten();
+    // The kernel keeps 15 bytes of "C2 CompilerThread0".
+    let is_compiler =
+        |stat: &PathBuf| fs::read_to_string(stat).is_ok_and(|stat| stat.contains(" CompilerThre"));
     threads
-        .filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok())
-        .filter(|stat| stat.contains(" CompilerThre")) // the kernel keeps 15 bytes of "C2 CompilerThread0"
-        .filter_map(|stat| seconds_in(&stat))
-        .fold(0.0, |sum, seconds| sum + seconds)
+        .map(|thread| thread.path().join("stat"))
+        .filter(is_compiler)
+        .collect()
+}
+
+/// Processor time of the threads with these `stat` files so far, in seconds.
+pub fn thread_seconds(stats: &[PathBuf]) -> f64 {
+    let each = stats
+        .iter()
+        .filter_map(|stat| seconds_in(&fs::read_to_string(stat).ok()?));
+    each.fold(0.0, |sum, seconds| sum + seconds)
 }
 
 /// User and system time: fields 14 and 15 of a `stat` file, counted after the name in brackets.
@@ -50,6 +65,11 @@ fn seconds_in(stat: &str) -> Option<f64> {
         .skip(11)
         .map(|field| field.parse::<f64>().ok());
     Some((ticks.next()?? + ticks.next()??) / 100.0)
+}
+
+/// Sends SIGTERM.
+pub fn terminate(pid: u32) -> Done {
+    shell::output(shell::program("sh").args(["-c", &format!("kill {pid}")])).map(drop)
 }
 
 pub fn is_alive(pid: u32) -> bool {

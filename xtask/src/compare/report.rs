@@ -4,6 +4,7 @@ use super::broker::Contender;
 use super::case::Disk;
 use super::figures::{Figure, Figures, legend, number};
 use super::session::Session;
+use super::suite::Suite;
 use super::{chart, dirty_limit, kafka, place, profile, summary};
 use crate::shell::{self, Done};
 use std::collections::BTreeMap;
@@ -14,9 +15,7 @@ pub const DOCUMENT: &str = "docs/reference/performance.md";
 const README: &str = "README.md";
 /// Beside the document, and in `target/compare`.
 const CHART: &str = "performance.svg";
-/// The marks before the generated parts of the documents.
-const SUMMARY: &str = "<!-- compare summary -->\n";
-pub const SHARDS: &str = "<!-- compare shards -->\n";
+/// The end of a generated part of a document.
 const END: &str = "<!-- end -->";
 
 /// Describes the run and the machine. Figures are useless without both.
@@ -72,8 +71,12 @@ pub fn head(session: &Session, shards: &str) -> String {
         true => "**dirty pages were not limited**".to_owned(),
         false => format!("at most {} MiB of dirty pages", dirty_limit::BYTES >> 20),
     };
+    let placement = match session.options.suite.broker_count() {
+        1 => format!("broker on core 0 (shards: {shards}), load on core 1"),
+        count => format!("{count} brokers (shards: {shards} each) and the load on cores 0 and 1"),
+    };
     format!(
-        "`{}`: {rounds} in turns; {}{kafka}; broker on core 0 (shards: {shards}), load on core 1, loopback TCP; {dirty}.{quick}\n\
+        "`{}`: {rounds} in turns; {}{kafka}; {placement}, loopback TCP; {dirty}.{quick}\n\
          Machine: {cores} cores ({}), {memory}, Linux {}; local disk: {}. {}.{shortened}\n",
         session.options.line,
         session.version,
@@ -126,9 +129,15 @@ pub fn save(session: &Session) -> Done<String> {
     let folder = profile::folder()?;
     let head = head(session, &session.options.shards.to_string());
     let mut text = format!("{head}\n{}", table(&session.figures));
-    if let [_, rival] = session.options.contenders[..] {
-        text += &format!("\n{}", summary::tables(&session.figures, rival));
-        put(&folder.join(CHART), &chart::svg(&session.figures, rival))?;
+    match session.options.contenders[..] {
+        [_, rival] if session.options.suite.has_only_defaults() => {
+            text += &format!("\n{}", summary::table_of_defaults(&session.figures, rival));
+        }
+        [_, rival] => {
+            text += &format!("\n{}", summary::tables(&session.figures, rival));
+            put(&folder.join(CHART), &chart::svg(&session.figures, rival))?;
+        }
+        _ => {}
     }
     for note in &session.notes {
         text += &format!("\n- failed: {note}\n");
@@ -137,23 +146,30 @@ pub fn save(session: &Session) -> Done<String> {
     Ok(text)
 }
 
-/// Writes the summary and its chart into the document, and the short table into the README.
+/// Writes the suite's block of the document. The summary also has a chart, and a short table in the README.
 pub fn write(session: &Session) -> Done {
     let figures = &session.figures;
     let document = shell::root().join(DOCUMENT);
+    let (suite, head) = (
+        session.options.suite,
+        head(session, &session.options.shards.to_string()),
+    );
+    if suite.has_only_defaults() {
+        let table = summary::table_of_defaults(figures, Contender::Kafka);
+        return fill(&document, suite.mark(), &format!("{table}\n{head}"));
+    }
     put(
         &document.with_file_name(CHART),
         &chart::svg(figures, Contender::Kafka),
     )?;
     let section = format!(
-        "{}\n![The main ratios as bars]({CHART})\n\n{}",
-        summary::tables(figures, Contender::Kafka),
-        head(session, &session.options.shards.to_string())
+        "{}\n![The main ratios as bars]({CHART})\n\n{head}",
+        summary::tables(figures, Contender::Kafka)
     );
-    fill(&document, SUMMARY, &section)?;
+    fill(&document, suite.mark(), &section)?;
     fill(
         &shell::root().join(README),
-        SUMMARY,
+        suite.mark(),
         &summary::short_table(figures),
     )
 }
@@ -185,18 +201,20 @@ mod tests {
     fn only_text_between_the_marks_is_replaced() {
         let text = "a\n<!-- compare summary -->\nold\n<!-- end -->\nb\n<!-- end -->\n";
         assert_eq!(
-            filled(text, SUMMARY, "new\n").as_deref(),
+            filled(text, Suite::Summary.mark(), "new\n").as_deref(),
             Some("a\n<!-- compare summary -->\n\nnew\n\n<!-- end -->\nb\n<!-- end -->\n")
         );
-        assert_eq!(filled("a\n", SUMMARY, "new"), None);
+        assert_eq!(filled("a\n", Suite::Summary.mark(), "new"), None);
     }
 
     /// `--write` must find its places when the run ends.
     #[test]
     fn the_documents_have_their_marks() {
-        for (document, mark) in [(DOCUMENT, SUMMARY), (DOCUMENT, SHARDS), (README, SUMMARY)] {
+        let blocks =
+            [Suite::Summary, Suite::Shards, Suite::Replicas, Suite::Encodings].map(|suite| (DOCUMENT, suite));
+        for (document, suite) in blocks.into_iter().chain([(README, Suite::Summary)]) {
             let text = shell::read(&shell::root().join(document)).expect("the document");
-            assert!(filled(&text, mark, "").is_some(), "{document}");
+            assert!(filled(&text, suite.mark(), "").is_some(), "{document}");
         }
     }
 

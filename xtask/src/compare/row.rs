@@ -12,14 +12,19 @@ pub enum Row {
     Spread1000x2,
     Small,
     Light,
+    Steady,
     Keys,
     Consumers,
     Backlog,
+    Rolling,
+    Tls,
+    Lz4,
+    Zstd,
     Recover,
     Disk,
 }
 
-const NAMES: [(Row, &str); 12] = [
+const NAMES: [(Row, &str); 17] = [
     (Row::Spread6x15, "6x15"),
     (Row::Spread100x15, "100x15"),
     (Row::Retention, "retention"),
@@ -27,9 +32,14 @@ const NAMES: [(Row, &str); 12] = [
     (Row::Spread1000x2, "1000x2"),
     (Row::Small, "small"),
     (Row::Light, "light"),
+    (Row::Steady, "steady"),
     (Row::Keys, "keys"),
     (Row::Consumers, "consumers"),
     (Row::Backlog, "backlog"),
+    (Row::Rolling, "rolling"),
+    (Row::Tls, "tls"),
+    (Row::Lz4, "lz4"),
+    (Row::Zstd, "zstd"),
     (Row::Recover, "recover"),
     (Row::Disk, "disk"),
 ];
@@ -57,7 +67,13 @@ impl Row {
     }
 
     pub fn summary() -> Vec<Row> {
-        NAMES.map(|(row, _)| row).to_vec()
+        let others = [Row::Steady, Row::Rolling, Row::Tls, Row::Lz4, Row::Zstd];
+        Vec::from_iter(
+            NAMES
+                .into_iter()
+                .map(|(row, _)| row)
+                .filter(|row| !others.contains(row)),
+        )
     }
 
     /// The topic on which the brokers take turns. Rows without one start their own brokers.
@@ -65,7 +81,9 @@ impl Row {
         match self {
             Row::Retention => Some(Stage::Retained),
             Row::Spread1000x2 => Some(Stage::Shared),
-            Row::Keys | Row::Consumers | Row::Backlog => Some(Stage::OfWorkload),
+            Row::Steady | Row::Keys | Row::Consumers | Row::Backlog | Row::Tls | Row::Lz4 | Row::Zstd => {
+                Some(Stage::OfWorkload)
+            }
             Row::Recover | Row::Disk => None,
             _ => Some(Stage::PerTurn),
         }
@@ -73,7 +91,10 @@ impl Row {
 
     /// Whether the load has a fixed rate, so that its throughput says nothing.
     pub fn is_paced(self) -> bool {
-        matches!(self, Row::Light | Row::Keys)
+        matches!(
+            self,
+            Row::Light | Row::Steady | Row::Keys | Row::Tls | Row::Lz4 | Row::Zstd
+        )
     }
 }
 

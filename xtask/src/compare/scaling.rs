@@ -44,7 +44,7 @@ pub fn run(options: &Options) -> Done {
     let document = shell::root().join(report::DOCUMENT);
     report::put(&document.with_file_name(CHART), &chart)?;
     let section = format!("![Throughput and CPU time against the number of shards]({CHART})\n\n{head}");
-    report::fill(&document, report::SHARDS, &section)
+    report::fill(&document, options.suite.mark(), &section)
 }
 
 /// `measured` has the figures of each of [`SHARD_COUNTS`].

@@ -2,6 +2,7 @@
 
 use super::broker::Contender;
 use super::case::{Case, Disk};
+use super::certificate::Certificate;
 use super::cluster::Cluster;
 use super::dirty_limit::DirtyLimit;
 use super::figures::{Figures, Mark};
@@ -26,7 +27,9 @@ pub struct Session {
     pub notes: Vec<String>,
     /// One for each disk, or none without root.
     pub dirty_limits: Vec<DirtyLimit>,
-    pub cloud_disk: Option<CloudDisk>,
+    /// One for each broker of a cluster, or none.
+    pub cloud_disks: Vec<CloudDisk>,
+    pub certificate: Option<Certificate>,
     /// Rows whose first round has not begun.
     waiting: Vec<(Disk, Row)>,
     pub round: usize,
@@ -56,7 +59,20 @@ impl Session {
         let began = Instant::now();
         let version = shell::output(shell::program(&binary).arg("--version"))?;
         remove_leftovers(&options.data_dir);
-        let cloud_disk = has_cloud.then(|| CloudDisk::mount(&options.data_dir, options.scale.cloud_disk_mib));
+        let cloud_count = if has_cloud {
+            options.suite.broker_count()
+        } else {
+            0
+        };
+        let mount = |_| CloudDisk::mount(&options.data_dir, options.scale.cloud_disk_mib);
+        let cloud_disks = (0..cloud_count)
+            .map(mount)
+            .collect::<Done<_>>()
+            .map_err(with_advice)?;
+        let certificate = options
+            .rows
+            .contains(&Row::Tls)
+            .then(|| Certificate::make(&options.data_dir));
         let mut session = Session {
             options,
             binary,
@@ -64,7 +80,8 @@ impl Session {
             figures: Figures::default(),
             notes: Vec::new(),
             dirty_limits: Vec::new(),
-            cloud_disk: cloud_disk.transpose().map_err(with_advice)?,
+            cloud_disks,
+            certificate: certificate.transpose()?,
             waiting,
             round: 0,
             marks: Vec::new(),
@@ -78,7 +95,9 @@ impl Session {
             .disks
             .iter()
             .filter(|disk| has_cloud || **disk == Disk::Local);
-        match disks.map(|disk| DirtyLimit::set(&session.place(*disk))).collect() {
+        let mut places = Vec::from_iter(disks.flat_map(|disk| session.places(*disk)));
+        places.dedup();
+        match places.iter().map(|place| DirtyLimit::set(place)).collect() {
             Ok(limits) => session.dirty_limits = limits,
             Err(why) if session.options.write => {
                 return Err(format!("--write needs a limit of dirty pages: {why}"));
@@ -155,12 +174,18 @@ impl Session {
         self.notes.push(why);
     }
 
-    /// The folder for data directories on this disk.
-    pub fn place(&self, disk: Disk) -> PathBuf {
-        match (disk, &self.cloud_disk) {
-            (Disk::Cloud, Some(cloud)) => cloud.mount_point().to_owned(),
+    /// The folder for the data directory of each broker of a cluster, on this kind of disk.
+    pub fn places(&self, disk: Disk) -> Vec<PathBuf> {
+        let place = |index| match (disk, self.cloud_disks.get(index)) {
+            (Disk::Cloud, Some(cloud)) => CloudDisk::mount_point(cloud).to_owned(),
             _ => self.options.data_dir.clone(),
-        }
+        };
+        (0..self.options.suite.broker_count()).map(place).collect()
+    }
+
+    /// The folder for the data directory of the first broker.
+    pub fn place(&self, disk: Disk) -> PathBuf {
+        self.places(disk).swap_remove(0)
     }
 
     /// Returns whether the time limit allows this round. The first rounds of all rows come before any further one. Further turns on

@@ -39,10 +39,12 @@ impl Spread {
         )
     }
 
-    pub fn load(self) -> Load {
+    /// Each broker gets all connections, and its share of a request's batches. So a cluster has no more bytes in flight than one broker.
+    pub fn load(self, broker_count: usize) -> Load {
+        let request_batches = (self.request_batches / broker_count as u32).max(1);
         Load::new(&format!(
             "produce --record-bytes 1024 --acks all --in-flight 5 --partitions {} --batch-records {} --request-batches {} --connections {}",
-            self.partitions, self.batch_records, self.request_batches, self.connections
+            self.partitions, self.batch_records, request_batches, self.connections
         ))
     }
 }

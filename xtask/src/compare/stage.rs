@@ -1,7 +1,7 @@
 //! A stage is the topic on which the brokers take the turns of a row.
 
 use super::broker::Home;
-use super::case::{Case, Durability};
+use super::case::Case;
 use super::cluster::Cluster;
 use super::load::{Length, Load};
 use super::row::Row;
@@ -52,9 +52,20 @@ pub fn prepare(session: &Session, cluster: &Cluster, row: Row) -> Done {
     }
 }
 
+/// The topic's config that says where a record is when it is acknowledged. With a lower `min.insync.replicas`, a cluster could become
+/// faster by shrinking its ISR.
+pub fn config(cluster: &Cluster, case: Case) -> &'static str {
+    match (case.durability, cluster.brokers.len()) {
+        (Some(durability), _) => durability.topic_config(cluster.contender()),
+        (None, 1) => "min.insync.replicas=1",
+        (None, _) if case.row == Row::Rolling => "min.insync.replicas=2",
+        (None, _) => "min.insync.replicas=3",
+    }
+}
+
 /// Gives the topic its durability, and checks that it is on the disk of the case.
-pub fn begin_turn(session: &Session, cluster: &Cluster, case: Case, durability: Durability) -> Done {
-    let (topic, config) = (case.row.name(), durability.topic_config(cluster.contender()));
+pub fn begin_turn(session: &Session, cluster: &Cluster, case: Case) -> Done {
+    let (topic, config) = (case.row.name(), config(cluster, case));
     match case.row.stage() {
         Some(Stage::OfWorkload) => return Ok(()),
         Some(Stage::PerTurn) => create(session, cluster, topic, partitions(session, case.row), &[config])?,
@@ -96,6 +107,7 @@ fn partitions(session: &Session, row: Row) -> u32 {
     match Spread::of(row) {
         Some(spread) => spread.partitions.min(session.options.scale.partitions),
         None if row == Row::Small => 8,
+        None if row == Row::Rolling => 24,
         None => 1,
     }
 }

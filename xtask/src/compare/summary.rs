@@ -2,7 +2,9 @@
 
 use super::broker::Contender;
 use super::case::{Case, Disk, Durability};
-use super::figures::{CPU, Figure, Figures, Mark, P99, RATE, TIME, WRITTEN, legend, number};
+use super::figures::{
+    CORES, CPU, Figure, Figures, MAX, Mark, P50, P99, RATE, SECONDS, TIME, WRITTEN, legend, number,
+};
 use super::load::{DISK_LATENCY, DISK_RATE};
 use super::row::Row;
 
@@ -47,6 +49,31 @@ pub fn tables(figures: &Figures, rival: Contender) -> String {
         out += &format!("{title}\n\n{}\n", table(lines));
     }
     out + &disks(figures) + &legend_of(parts.iter().flat_map(|(_, lines)| lines))
+}
+
+/// The table of a suite with only the defaults: a line for each load, and a column for each unit.
+pub fn table_of_defaults(figures: &Figures, rival: Contender) -> String {
+    let mut units = vec![RATE, P50, P99, MAX, CORES, CPU, SECONDS];
+    units.retain(|unit| figures.lines.iter().any(|figure| figure.unit == *unit));
+    let mut out = format!(
+        "| row | load | {} |\n|{}\n",
+        units.join(" | "),
+        "---|".repeat(units.len() + 2)
+    );
+    for line in figures.lines.iter().filter(|figure| figure.unit == P99) {
+        let cell = |unit: &&str| {
+            let figure = figures.find(line.case, &line.what, unit);
+            Cell {
+                ours: figure,
+                theirs: figure,
+                rival,
+            }
+            .text()
+        };
+        let cells = Vec::from_iter(units.iter().map(cell)).join(" | ");
+        out += &format!("| `{}` | {} | {cells} |\n", line.case.row.name(), line.what);
+    }
+    out + &legend(&Vec::from_iter(&figures.lines))
 }
 
 /// The table of the README: the range of the throughput's ratios at each durability, and the number of cases that each broker wins.
@@ -212,6 +239,9 @@ impl Cell<'_> {
         }
         let both = medians.map(|median| median.unwrap_or("-".to_owned())).join(" / ");
         match self.ratio() {
+            _ if self.theirs.is_some_and(|figure| figure.is_marked(Mark::Stalled)) => {
+                format!("void ({both})")
+            }
             Some(ratio) => format!("**{}** ({both})", number(ratio)),
             None => both,
         }
@@ -257,6 +287,25 @@ mod tests {
         ] {
             assert!(tables.lines().any(|found| found == line), "{tables}");
         }
+    }
+
+    /// The ratio of a row in which Kafka stalled would be a win that ringlog has not earned.
+    #[test]
+    fn a_void_row_shows_its_figures_without_a_ratio() {
+        let mut figures = Figures::default();
+        for row in [Row::Light, Row::Keys] {
+            figures.add(row, "load", P99, Contender::Ringlog, 5.0);
+            figures.add(row, "load", P99, Contender::Kafka, 500.0);
+        }
+        figures.mark(Row::Keys, "load", P99, Contender::Kafka, Mark::Stalled);
+        let table = table_of_defaults(&figures, Contender::Kafka);
+        assert_eq!(
+            Vec::from_iter(table.lines().skip(2).take(2)),
+            [
+                "| `light` | load | **0.01** (5 / 500) |",
+                "| `keys` | load | void (5 / 500\\#) |"
+            ]
+        );
     }
 
     #[test]

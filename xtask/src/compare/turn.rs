@@ -1,32 +1,36 @@
 //! A turn: one broker runs the load of one row for some seconds.
 
+use super::activity::Activity;
 use super::broker::Contender;
-use super::case::Durability;
+use super::case::{Disk, Durability};
 use super::cluster::Cluster;
-use super::figures::{CPU, MEMORY, Mark, P99, RATE, WRITTEN};
+use super::figures::{CORES, CPU, MEMORY, Mark, P50, P99, RATE, WRITTEN, number};
 use super::load::{Load, Report};
 use super::row::Row;
 use super::session::{Run, Session};
 use super::spread::Spread;
-use super::{backlog, machine, process, stage, warm_up};
+use super::{backlog, machine, process, rolling, stage, warm_up};
 use crate::shell::Done;
 use std::time::{Duration, Instant};
 
 /// A JVM whose compiler takes more of the core is not warm.
-const COMPILER_SHARE_MAX: f64 = 0.05;
+pub const COMPILER_SHARE_MAX: f64 = 0.05;
 /// A broker keeps a rate if it reaches this share. The answers to the last records come after the end.
 const KEPT_SHARE_MIN: f64 = 0.9;
 /// Time for the writes that a broker begins after its last answer.
 const LAST_WRITES: Duration = Duration::from_millis(300);
 
-pub fn measure(run: &Run<'_>, session: &mut Session, cluster: &Cluster, durability: Durability) -> Done {
-    let (row, mut load) = (run.case.row, load(run.case.row)?);
+pub fn measure(run: &Run<'_>, session: &mut Session, cluster: &mut Cluster) -> Done {
+    let (row, mut load) = (run.case.row, load(run.case.row, cluster)?);
     if row.stage() == Some(stage::Stage::OfWorkload) {
-        load = load.topic_config(durability.topic_config(run.contender));
+        load = load.topic_config(stage::config(cluster, run.case));
     }
     if session.round == 0 && run.contender == Contender::Kafka && row != Row::Backlog {
         warm_up::for_row(session, cluster, row, &load)?;
-        machine::sync(run.place)?;
+        sync(session, run.case.disk)?;
+    }
+    if row == Row::Rolling {
+        return rolling::measure(run, session, cluster, &load);
     }
     let compiler = Compiler::watch(cluster);
     match row {
@@ -37,13 +41,13 @@ pub fn measure(run: &Run<'_>, session: &mut Session, cluster: &Cluster, durabili
     match run.contender.is_ringlog() {
         true => run.add(
             session,
-            &title(row),
+            &title(row, cluster),
             MEMORY,
             cluster.pids().map(process::rss_kib).sum::<Done<f64>>()? / 1024.0,
         ),
         false => run.add(
             session,
-            &title(row),
+            &title(row, cluster),
             "JIT compiler, % of a core",
             compiler.share() * 100.0,
         ),
@@ -51,15 +55,47 @@ pub fn measure(run: &Run<'_>, session: &mut Session, cluster: &Cluster, durabili
     Ok(())
 }
 
+/// Writes back the dirty pages of all brokers.
+pub fn sync(session: &Session, disk: Disk) -> Done {
+    session
+        .places(disk)
+        .iter()
+        .try_for_each(|place| machine::sync(place))
+}
+
 fn bench(run: &Run<'_>, session: &mut Session, cluster: &Cluster, load: &Load) -> Done {
     let (row, scale) = (run.case.row, &session.options.scale);
     // Some file systems have no device with counters.
     let written_before = machine::bytes_written(run.place).ok();
     let compiler = Compiler::watch(cluster);
-    let report = run.timed(session, cluster, load, row.name(), scale.warm_of(row), scale.turn)?;
+    let (warm, turn) = (scale.warm_of(row), scale.turn);
+    let timed = || run.timed(session, cluster, load, row.name(), warm, turn);
+    // The load itself reports the CPU time of only one process, with its compiler.
+    let (report, activity) = match session.options.suite.has_only_defaults() {
+        true => Activity::during(cluster, &session.places(run.case.disk), timed)
+            .map(|(report, activity)| (report, Some(activity)))?,
+        false => (timed()?, None),
+    };
     let paced_rate = report.number("records_per_s").ok().filter(|_| row.is_paced());
     session.marks = marks(&compiler, &report, paced_rate);
-    add_report(run, session, &report)?;
+    let name = title(row, cluster);
+    if let Some(activity) = activity {
+        let start = report.start_unix_s()?;
+        let measured = start + warm.as_secs_f64()..=start + (warm + turn).as_secs_f64();
+        let latencies = report.series(latencies_of(row), "max_us")?;
+        let waits = latencies
+            .waits()
+            .map(|wait| (start + wait.start()).max(*measured.start())..=start + wait.end());
+        if activity.has_stall(&Vec::from_iter(waits)) {
+            session.marks.push(Mark::Stalled);
+        }
+        let cores = activity.busy_cores(&measured)?;
+        run.add(session, &name, CORES, cores);
+        run.add(session, &name, CPU, cores / (report.counted("mb_per_s")? / 1e3));
+    } else {
+        run.add(session, &name, CPU, report.cpu_seconds_per_gb()?);
+    }
+    add_report(run, session, &name, &report)?;
     session.marks.clear();
     // Without fsync, the count would have to wait for the write-back. --perf runs the load twice. A workload deletes its topic first.
     let is_counted =
@@ -72,7 +108,7 @@ fn bench(run: &Run<'_>, session: &mut Session, cluster: &Cluster, load: &Load) -
         let written = machine::bytes_written(run.place)?.saturating_sub(before);
         run.add(
             session,
-            &title(row),
+            &title(row, cluster),
             WRITTEN,
             written as f64 / (warmup_bytes + report.number("bytes")?),
         );
@@ -80,42 +116,66 @@ fn bench(run: &Run<'_>, session: &mut Session, cluster: &Cluster, load: &Load) -
     Ok(())
 }
 
-pub fn load(row: Row) -> Done<Load> {
+pub fn load(row: Row, cluster: &Cluster) -> Done<Load> {
+    let rate = records_per_s(row, cluster);
+    let paced = |name| Load::workload(name).with(&format!("--set producerRate={rate}"));
     match (row, Spread::of(row)) {
         (Row::Small, _) => Ok(Load::new(
             "produce --record-bytes 1024 --batch-records 1 --connections 256 --in-flight 1 --acks all",
         )),
         // With the five requests in flight and the `batch.size` of Kafka's producer, a slow broker gets larger batches instead of a queue.
-        (Row::Light, _) => Ok(Load::new(
-            "latency --rate 2000 --record-bytes 1024 --coalesce 15 --in-flight 5 --acks all",
-        )),
-        (Row::Keys, _) => Ok(Load::workload("keys")),
+        (Row::Light, _) => Ok(Load::new(&format!(
+            "latency --rate {rate} --record-bytes 1024 --coalesce 15 --in-flight 5 --acks all"
+        ))),
+        (Row::Keys, _) => Ok(paced("keys")),
+        (Row::Steady, _) => Ok(paced("steady")),
+        (Row::Tls, _) => Ok(paced("steady").with("--set subscriptionsPerTopic=2").with_tls()),
+        (Row::Lz4 | Row::Zstd, _) => Ok(paced("steady").with(&format!("--compression {}", row.name()))),
+        (Row::Rolling, _) => Ok(Load::new(&format!(
+            "produce --rate {rate} --record-bytes 1024 --batch-records 15 --request-batches 4 --in-flight 5 --acks all"
+        ))),
         // A turn is too short for the search, and this is beyond any broker on one core.
         (Row::Consumers, _) => Ok(Load::workload("highest-rate").with("--set producerRate=10000000")),
         (Row::Backlog, _) => Ok(Load::workload("backlog")),
-        (_, Some(spread)) => Ok(spread.load()),
+        (_, Some(spread)) => Ok(spread.load(cluster.brokers.len())),
         (_, None) => Err(format!("{} has no load of `ringlog bench`", row.name())),
     }
 }
 
+/// The rate of a row with a fixed one. Three Kafka brokers would fill both cores at the rates of a single broker, and have the latency of a
+/// queue.
+fn records_per_s(row: Row, cluster: &Cluster) -> u32 {
+    match (row, cluster.brokers.len()) {
+        (Row::Light, 1) => 2_000,
+        (Row::Light, _) => 1_000,
+        (Row::Keys, 2..) => 5_000,
+        (Row::Tls | Row::Lz4 | Row::Zstd, _) => 60_000,
+        _ => 20_000,
+    }
+}
+
 /// The name of a row's line in the tables.
-pub fn title(row: Row) -> String {
+pub fn title(row: Row, cluster: &Cluster) -> String {
+    let rate = number(records_per_s(row, cluster).into());
     let spread = Spread::of(row).map(Spread::title).unwrap_or_default();
     match row {
         Row::Retention => format!("{spread}, retention at work"),
         Row::Small => "256 producers of single records".to_owned(),
-        Row::Light => "2,000 records/s from producer to consumer".to_owned(),
-        Row::Keys => "20,000 keyed records/s from producers to two groups".to_owned(),
+        Row::Light => format!("{rate} records/s from producer to consumer"),
+        Row::Keys => format!("{rate} keyed records/s from producers to two groups"),
+        Row::Steady | Row::Lz4 | Row::Zstd => format!("{rate} records/s from producers to a group"),
+        Row::Tls => format!("{rate} records/s from producers to two groups"),
+        Row::Rolling => format!("{rate} records/s from producers"),
         Row::Consumers => "producers and a consumer group at full speed".to_owned(),
         Row::Backlog => "a backlog is read beside 50,000 records/s".to_owned(),
         _ => spread,
     }
 }
 
-fn add_report(run: &Run<'_>, session: &mut Session, report: &Report) -> Done {
-    let (row, name, scale) = (run.case.row, title(run.case.row), &session.options.scale);
+fn add_report(run: &Run<'_>, session: &mut Session, name: &str, report: &Report) -> Done {
+    let (row, scale) = (run.case.row, &session.options.scale);
     let measured = scale.turn_warm.as_secs_f64()..=(scale.turn_warm + scale.turn).as_secs_f64();
-    let mut add = |unit, value| run.add(session, &name, unit, value);
+    let mut add = |unit, value| run.add(session, name, unit, value);
     match row {
         Row::Consumers => add(
             RATE,
@@ -127,22 +187,32 @@ fn add_report(run: &Run<'_>, session: &mut Session, report: &Report) -> Done {
         _ => {}
     }
     add("records/s", report.number("records_per_s")?);
-    add(CPU, report.cpu_seconds_per_gb()?);
     // Its latencies are those of the load's own queue.
     if row != Row::Consumers {
-        let of = if row == Row::Keys { "consumers/" } else { "" };
-        for (unit, key) in [("p50 ms", "p50_us"), (P99, "p99_us"), ("p99.9 ms", "p999_us")] {
-            add(unit, report.milliseconds(&format!("{of}{key}"))?);
+        for (unit, key) in [(P50, "p50_us"), (P99, "p99_us"), ("p99.9 ms", "p999_us")] {
+            add(
+                unit,
+                report.milliseconds(format!("{}/{key}", latencies_of(row)).trim_start_matches('/'))?,
+            );
         }
     }
     add("load's core busy %", report.load_busy() * 100.0);
     Ok(())
 }
 
+/// The path of a row's latencies in a report. Those of a workload end at its consumers.
+fn latencies_of(row: Row) -> &'static str {
+    match row.stage() {
+        Some(stage::Stage::OfWorkload) => "/consumers",
+        _ => "",
+    }
+}
+
 /// `paced_rate` has the records per second that producers with a fixed rate have reached.
 pub fn marks(compiler: &Compiler, report: &Report, paced_rate: Option<f64>) -> Vec<Mark> {
     let applies = |mark: &Mark| match mark {
         Mark::Saturated => report.is_load_saturated(),
+        Mark::Stalled => false, // only an `Activity` shows it
         Mark::Unsteady => compiler.is_busy(),
         Mark::Overloaded => paced_rate
             .zip(report.due_rate())

@@ -4,11 +4,11 @@
 //! speed of a shared machine. The waiting broker is not suspended, because Kafka's controller would fence it.
 
 use super::broker::{Broker, Contender, Home};
-use super::case::{Case, Disk, Durability};
+use super::case::{Case, Disk};
 use super::cluster::Cluster;
 use super::row::Row;
 use super::session::{Run, Session};
-use super::{kafka, machine, process, report, stage, turn, warm_up};
+use super::{kafka, process, report, stage, turn, warm_up};
 use crate::shell::Done;
 use std::path::Path;
 use std::time::Instant;
@@ -54,11 +54,7 @@ fn run_on(session: &mut Session, disk: Disk, rows: &[(Disk, Row)], clusters: &mu
 
 fn start(session: &Session, contender: Contender, disk: Disk) -> Done<Cluster> {
     session.progress(&format!("starting and warming {}", contender.name()));
-    let home = match contender {
-        Contender::Kafka => Home::of_kafka_on_all_disks(session)?,
-        _ => Home::make(session, contender, &session.place(disk))?,
-    };
-    let cluster = Cluster::start(vec![home.for_turns()?])?;
+    let cluster = Cluster::start(Home::of_cluster(session, contender, disk)?)?;
     warm_up::run(session, &cluster)?;
     Ok(cluster)
 }
@@ -78,7 +74,13 @@ impl Turns<'_> {
         self.revive(session);
         let failures = session.notes.len();
         self.with_each(session, row, "preparing", stage::prepare);
-        for round in 0..session.options.rounds {
+        // A second rolling restart would begin with a cold Kafka.
+        let rounds = if row == Row::Rolling {
+            1
+        } else {
+            session.options.rounds
+        };
+        for round in 0..rounds {
             if session.notes.len() > failures || (round > 0 && !session.begin_round(self.disk, row, round)) {
                 break;
             }
@@ -106,18 +108,18 @@ impl Turns<'_> {
     }
 
     fn measure_round(&mut self, session: &mut Session, row: Row) {
-        for durability in Durability::ALL {
+        for durability in session.options.suite.durabilities() {
             for contender in session.contenders(row) {
                 let run = Run {
                     case: Case {
                         row,
                         disk: self.disk,
-                        durability: Some(durability),
+                        durability,
                     },
                     contender,
                     place: self.place,
                 };
-                if !run.attempt(session, |session| self.take_turn(&run, session, durability)) {
+                if !run.attempt(session, |session| self.take_turn(&run, session)) {
                     // A ringlog that hangs would fail all later rows, and its restart costs little.
                     for cluster in self.clusters.iter_mut() {
                         if cluster.contender() == contender && contender.is_ringlog() {
@@ -130,34 +132,28 @@ impl Turns<'_> {
         }
     }
 
-    fn take_turn(&mut self, run: &Run<'_>, session: &mut Session, durability: Durability) -> Done {
+    fn take_turn(&mut self, run: &Run<'_>, session: &mut Session) -> Done {
         let (own, waiting): (Vec<_>, Vec<_>) = self
             .clusters
             .iter_mut()
             .partition(|cluster| cluster.contender() == run.contender);
         let cluster = own.into_iter().next().ok_or("the broker was not started")?;
         let waiting = Vec::from_iter(waiting.iter().flat_map(|cluster| cluster.pids()));
-        let measured = stage::begin_turn(session, cluster, run.case, durability)
-            .and_then(|()| Turns::measure(run, session, cluster, &waiting, durability));
+        let measured = stage::begin_turn(session, cluster, run.case)
+            .and_then(|()| Turns::measure(run, session, cluster, &waiting));
         measured.and(stage::end_turn(session, cluster, run.case.row))
     }
 
     /// `waiting` has the process ids of the other contender.
-    fn measure(
-        run: &Run<'_>,
-        session: &mut Session,
-        cluster: &mut Cluster,
-        waiting: &[u32],
-        durability: Durability,
-    ) -> Done {
+    fn measure(run: &Run<'_>, session: &mut Session, cluster: &mut Cluster, waiting: &[u32]) -> Done {
         // No turn may pay for the write-back of an earlier one.
-        machine::sync(run.place)?;
+        turn::sync(session, run.case.disk)?;
         let waiting_seconds = || {
             let seconds = waiting.iter().filter_map(|pid| process::cpu_seconds(*pid).ok());
             seconds.sum::<f64>()
         };
         let (began, before) = (Instant::now(), waiting_seconds());
-        turn::measure(run, session, cluster, durability)?;
+        turn::measure(run, session, cluster)?;
         if !waiting.is_empty() {
             let share = (waiting_seconds() - before) / began.elapsed().as_secs_f64();
             run.add(
