@@ -4,7 +4,6 @@ use super::broker::Contender;
 use super::case::Disk;
 use super::figures::{Figure, Figures, legend, number};
 use super::session::Session;
-use super::suite::Suite;
 use super::{chart, dirty_limit, kafka, place, profile, summary};
 use crate::shell::{self, Done};
 use std::collections::BTreeMap;
@@ -194,6 +193,7 @@ fn filled(text: &str, mark: &str, content: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use super::super::suite::Suite;
     use super::super::row::Row;
     use super::*;
 
