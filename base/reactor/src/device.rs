@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use crate::clock::{Instant, now};
 use crate::core;
-use crate::device_queue::{DeviceQueue, TURN_MAX};
+use crate::device_queue::{DeviceQueue, PIECE_BYTES, TURN_MAX};
 use crate::sync::{ExpiringFlag, OwnCacheLine, lock};
 use crate::timers::sleep;
 
@@ -23,6 +23,8 @@ const BUSY_PER_WRITE: Duration = Duration::from_millis(50);
 const REMEMBERED_MAX: Duration = Duration::from_secs(1);
 /// The queue learns of one write in this time, so that busy shards do not contend for its lock.
 const SAMPLE_EVERY: Duration = Duration::from_micros(500);
+/// The backlog that a quiet disk has in flight. The next producer waits for it: 8 ms on a cloud disk with 125 MiB/s.
+const QUIET_BACKLOG_BYTES: u64 = 4 * PIECE_BYTES;
 /// A simulated disk is quiet and busy in turns, so that seeds reach the code for both.
 const SIMULATED_PHASE_NANOS: u64 = 7_000_000;
 
@@ -35,6 +37,8 @@ struct Shared {
     /// The end of the last sampled write. All times are in nanoseconds.
     written: AtomicU64,
     busy_until: AtomicU64,
+    /// The bytes of producers' writes in flight.
+    writing_bytes: AtomicU64,
     queue: Mutex<DeviceQueue>,
     /// Every append reads it, and every write changes the other fields.
     reads_wait: OwnCacheLine<ExpiringFlag>,
@@ -44,6 +48,13 @@ struct Shared {
 #[derive(Debug)]
 #[must_use = "the turn ends when this is dropped"]
 pub struct Turn(Option<(&'static Shared, u64)>);
+
+/// A write that a producer waits for. Drop it when it has ended.
+pub(crate) struct Writing {
+    shared: &'static Shared,
+    bytes: u64,
+    began: Instant,
+}
 
 impl Device {
     pub(crate) fn of(file: &std::fs::File) -> Device {
@@ -60,9 +71,10 @@ impl Device {
         })))
     }
 
-    /// Records the end of a write that a producer has waited for.
-    pub(crate) fn note_write(self, began: Instant) {
-        self.0.inspect(|shared| shared.note_write(began, now()));
+    pub(crate) fn begin_write(self, bytes: u64) -> Option<Writing> {
+        let (shared, began) = (self.0?, now());
+        shared.writing_bytes.fetch_add(bytes, Relaxed);
+        Some(Writing { shared, bytes, began })
     }
 
     /// Whether no producer would wait behind a full queue.
@@ -90,17 +102,13 @@ impl Device {
 
     /// Waits until the disk may get `bytes` of background work. Keep them at [`PIECE_BYTES`](crate::disk::PIECE_BYTES) or below.
     pub async fn turn(self, bytes: u64) -> Turn {
-        let (turn, mut timer) = (self.queue(bytes), None);
-        poll_fn(|cx| {
-            while !turn.has_begun(cx.waker()) {
-                if Pin::new(timer.insert(sleep(TURN_MAX))).poll(cx).is_pending() {
-                    return Poll::Pending;
-                }
-            }
-            Poll::Ready(())
-        })
-        .await;
-        turn
+        self.queue(bytes).begun().await
+    }
+
+    /// Like [`Device::turn`], for a replica that catches up. It would fill any queue for minutes, so it takes turns on a quiet disk, too.
+    pub(crate) async fn turn_for_backlog(self, bytes: u64) -> Turn {
+        let queue = |shared: &'static Shared| (shared, lock(&shared.queue).push_backlog(bytes, now()));
+        Turn(self.0.map(queue)).begun().await
     }
 
     /// Like [`Device::turn`], for helper threads. A reactor's thread does not wait, because its own tasks may have the earlier turns.
@@ -122,6 +130,15 @@ impl Device {
 }
 
 impl Shared {
+    /// A backlog may have half as many bytes in flight as the producers, which is a third of a saturated disk.
+    fn admit(&self, queue: &mut DeviceQueue, now: Instant) -> Vec<Waker> {
+        queue.backlog_share_bytes = match now.as_nanos() >= self.busy_until.load(Relaxed) {
+            true => QUIET_BACKLOG_BYTES,
+            false => self.writing_bytes.load(Relaxed) / 2,
+        };
+        queue.admit(now)
+    }
+
     fn note_write(&self, began: Instant, now: Instant) {
         if now >= Instant::from_nanos(self.written.load(Relaxed)) + SAMPLE_EVERY {
             self.written.store(now.as_nanos(), Relaxed);
@@ -133,13 +150,34 @@ impl Shared {
     }
 }
 
+impl Drop for Writing {
+    fn drop(&mut self) {
+        self.shared.writing_bytes.fetch_sub(self.bytes, Relaxed);
+        self.shared.note_write(self.began, now());
+    }
+}
+
 impl Turn {
+    async fn begun(self) -> Turn {
+        let mut timer = None;
+        poll_fn(|cx| {
+            while !self.has_begun(cx.waker()) {
+                if Pin::new(timer.insert(sleep(TURN_MAX))).poll(cx).is_pending() {
+                    return Poll::Pending;
+                }
+            }
+            Poll::Ready(())
+        })
+        .await;
+        self
+    }
+
     fn has_begun(&self, waker: &Waker) -> bool {
         let Some((shared, number)) = self.0 else {
             return true;
         };
         let mut queue = lock(&shared.queue);
-        let (admitted, has_begun) = (queue.admit(now()), queue.has_begun(number, waker));
+        let (admitted, has_begun) = (shared.admit(&mut queue, now()), queue.has_begun(number, waker));
         drop(queue);
         admitted.into_iter().for_each(Waker::wake);
         has_begun
@@ -151,7 +189,7 @@ impl Drop for Turn {
         let Some((shared, number)) = self.0 else { return };
         let (mut queue, now) = (lock(&shared.queue), now());
         queue.remove(number, now);
-        let admitted = queue.admit(now);
+        let admitted = shared.admit(&mut queue, now);
         drop(queue);
         admitted.into_iter().for_each(Waker::wake);
     }
@@ -168,7 +206,6 @@ impl Wake for Parked {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::device_queue::PIECE_BYTES;
 
     fn written_device() -> Device {
         let shared: &'static Shared = Box::leak(Box::default());

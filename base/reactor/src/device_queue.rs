@@ -38,6 +38,7 @@ pub(crate) struct DeviceQueue {
     /// The waiting requests, in the order of their numbers.
     waiting: VecDeque<Waiting>,
     next_number: u64,
+    pub(crate) backlog_share_bytes: u64,
 }
 
 #[derive(Debug)]
@@ -51,6 +52,7 @@ struct Running {
 struct Waiting {
     number: u64,
     bytes: u64,
+    is_backlog: bool,
     waker: Option<Waker>,
 }
 
@@ -87,18 +89,32 @@ impl DeviceQueue {
         self.waiting.push_back(Waiting {
             number: self.next_number,
             bytes: bytes.max(OPERATION_BYTES),
+            is_backlog: false,
             waker: None,
         });
         self.next_number
+    }
+
+    /// Like [`DeviceQueue::push`], for a turn that may also begin while fewer than `backlog_share_bytes` are in flight.
+    pub(crate) fn push_backlog(&mut self, bytes: u64, now: Instant) -> u64 {
+        let number = self.push(bytes, now);
+        self.waiting.back_mut().expect("it was just added").is_backlog = true;
+        number
     }
 
     /// Begins the turns that fit into the window. Returns their wakers.
     pub(crate) fn admit(&mut self, now: Instant) -> Vec<Waker> {
         self.running.retain(|turn| now < turn.began + TURN_MAX);
         let mut wakers = Vec::new();
-        while let Some(&Waiting { number, bytes, .. }) = self.waiting.front() {
+        while let Some(next) = self.waiting.front() {
+            let (number, bytes) = (next.number, next.bytes);
+            let share_bytes = if next.is_backlog {
+                self.backlog_share_bytes
+            } else {
+                0
+            };
             let running_bytes: u64 = self.running.iter().map(|turn| turn.bytes).sum();
-            if running_bytes > 0 && running_bytes + bytes > self.window_bytes() {
+            if running_bytes >= share_bytes.max(1) && running_bytes + bytes > self.window_bytes() {
                 if !self.may_grow(now) {
                     break;
                 }
@@ -221,6 +237,19 @@ mod tests {
             queue.admit(now);
             assert_eq!(running(&queue), expected);
             expected.iter().for_each(|turn| queue.remove(*turn, now));
+        }
+    }
+
+    /// Breaks in production: beside producers that saturate the disk, a restarted broker never catches up.
+    #[test]
+    fn only_a_backlog_keeps_its_share_beyond_the_window() {
+        let (mut queue, now) = (DeviceQueue::default(), at_us(0));
+        let turns = [(); 4].map(|()| queue.push_backlog(PIECE_BYTES, now));
+        queue.push(PIECE_BYTES, now);
+        for (share_pieces, running_count) in [(0, 1), (3, 3), (8, 4)] {
+            queue.backlog_share_bytes = share_pieces * PIECE_BYTES;
+            queue.admit(now);
+            assert_eq!(running(&queue), turns[..running_count]);
         }
     }
 

@@ -27,6 +27,7 @@ use crate::{background, core, sys};
 #[derive(Clone, Debug)]
 pub struct DirectFile {
     kind: Kind,
+    is_for_backlog: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -37,33 +38,40 @@ enum Kind {
 }
 
 impl DirectFile {
+    fn new(kind: Kind) -> DirectFile {
+        DirectFile {
+            kind,
+            is_for_backlog: false,
+        }
+    }
+
     pub fn open(path: &Path, mode: OpenMode) -> io::Result<DirectFile> {
         #[cfg(feature = "simulation")]
         if let Some(disk) = sim::current_disk() {
-            let kind = Kind::Sim(disk.open(path, mode)?);
-            return Ok(DirectFile { kind });
+            return Ok(DirectFile::new(Kind::Sim(disk.open(path, mode)?)));
         }
         let file = open_os(path, mode)?;
         // Set after the open: an open with O_DIRECT can create the file, fail, and leave the file behind.
         let is_direct = sys::file::set_direct(&file, true).is_ok();
-        Ok(DirectFile {
-            kind: Kind::Os(Arc::new(Direct {
-                has_dsync: FileSystemType::of(&file).is_native(),
-                file: Opened::new(file),
-                is_direct: AtomicBool::new(is_direct),
-            })),
-        })
+        Ok(DirectFile::new(Kind::Os(Arc::new(Direct {
+            has_dsync: FileSystemType::of(&file).is_native(),
+            file: Opened::new(file),
+            is_direct: AtomicBool::new(is_direct),
+        }))))
     }
 
     /// Opens the same file again for reading, even if it was renamed or removed.
     pub(crate) fn reopen(file: &std::fs::File) -> io::Result<DirectFile> {
-        Ok(DirectFile {
-            kind: Kind::Os(Arc::new(Direct {
-                has_dsync: false,
-                file: Opened::new(sys::file::reopen_direct(file)?),
-                is_direct: AtomicBool::new(true),
-            })),
-        })
+        Ok(DirectFile::new(Kind::Os(Arc::new(Direct {
+            has_dsync: false,
+            file: Opened::new(sys::file::reopen_direct(file)?),
+            is_direct: AtomicBool::new(true),
+        }))))
+    }
+
+    /// No producer waits for the writes through this handle. Each takes a turn, so keep them at [`PIECE_BYTES`](crate::disk::PIECE_BYTES).
+    pub fn use_for_backlog(&mut self) {
+        self.is_for_backlog = true;
     }
 
     /// Writes all of `buf`, which must be whole blocks, at a block boundary of the file. When the future resolves, the
@@ -126,10 +134,13 @@ impl DirectFile {
         }
         match &self.kind {
             Kind::Os(direct) => {
-                let began = crate::now();
-                let written = direct.write_all(buf, offset, sync).await;
-                direct.file.device().note_write(began);
-                written
+                let (device, bytes) = (direct.file.device(), buf.len() as u64);
+                let _in_flight = match self.is_for_backlog {
+                    // Boxed, so that the future of a producer's write stays small.
+                    true => (Some(Box::pin(device.turn_for_backlog(bytes)).await), None),
+                    false => (None, device.begin_write(bytes)),
+                };
+                direct.write_all(buf, offset, sync).await
             }
             #[cfg(feature = "simulation")]
             Kind::Sim(file) => {

@@ -331,9 +331,11 @@ const AIDED_BY_CHECKPOINT_BYTES: u64 = 4 << 20;
 async fn flush_loop(inner: Rc<Inner>) {
     loop {
         let port = inner.state.borrow().journal.clone();
+        // A backlog would keep its slot from the producers while it waits for its turns.
+        let is_backlog = inner.state.borrow().routing.ends_with_backlog();
         let slot = match &port {
-            Some(port) => Some(inner.slot_for_write(&port.journal).await),
-            None => None,
+            Some(port) if !is_backlog => Some(inner.slot_for_write(&port.journal).await),
+            Some(_) | None => None,
         };
         let has_receipt = inner.write_with_receipt().await;
         if has_receipt {

@@ -26,8 +26,10 @@ pub(super) enum Route {
 /// The part of a log's state that only the choice of routes needs.
 #[derive(Debug, Default)]
 pub(crate) struct Routing {
-    /// See [`Log::set_journal_bypassed`].
-    is_journal_bypassed: bool,
+    /// See [`Log::set_appending_backlog`].
+    is_appending_backlog: bool,
+    /// The last batch was part of a backlog, so no producer waits for the next write.
+    ends_with_backlog: bool,
     waiting: Option<Waiting>,
 }
 
@@ -45,7 +47,19 @@ impl Drop for Waiting {
 }
 
 impl Routing {
+    pub(super) fn note_append(&mut self) {
+        self.ends_with_backlog = self.is_appending_backlog;
+    }
+
+    pub(super) fn ends_with_backlog(&self) -> bool {
+        self.ends_with_backlog
+    }
+
+    /// A backlog does not count: it goes behind the producers, and must not change their routes.
     pub(super) fn add_waiting(&mut self, journal: &Journal, bytes: u64) {
+        if self.is_appending_backlog {
+            return;
+        }
         journal.load().add_segment_bytes(bytes);
         let none_yet = || Waiting {
             journal: journal.clone(),
@@ -138,10 +152,10 @@ fn choose(batch_bytes: usize, log: &Facts, load: &Load, config: &JournalConfig) 
 }
 
 impl Log {
-    /// Makes batches of any size go only to their segment, as large ones do. For a replica that copies a backlog: the producers of
-    /// all other logs would wait for its bytes in the journal.
-    pub fn set_journal_bypassed(&self, is_bypassed: bool) {
-        self.inner.state.borrow_mut().routing.is_journal_bypassed = is_bypassed;
+    /// Marks the next batches as the backlog of a replica that catches up. They go only to their segment, in turns behind the producers,
+    /// who would otherwise wait for these bytes.
+    pub fn set_appending_backlog(&self, is_backlog: bool) {
+        self.inner.state.borrow_mut().routing.is_appending_backlog = is_backlog;
     }
 }
 
@@ -161,7 +175,7 @@ impl State {
             };
         }
         let facts = Facts {
-            must_bypass_journal: self.routing.is_journal_bypassed
+            must_bypass_journal: self.routing.is_appending_backlog
                 || u32::try_from(gap).is_err()
                 || !journal.has_frame_for(batch_bytes)
                 || journal.is_held_up(),

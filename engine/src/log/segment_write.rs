@@ -57,6 +57,7 @@ pub(crate) struct SegmentWrite {
     /// Zeros that must follow the last batch.
     end_mark_bytes: usize,
     syncs_pieces: bool,
+    takes_turns: bool,
     /// `None` until the write has succeeded.
     timed: Option<TimedWrite>,
 }
@@ -98,6 +99,7 @@ impl SegmentWrite {
             keeps_length: false,
             end_mark_bytes: 0,
             syncs_pieces: false,
+            takes_turns: false,
             timed: None,
         }
     }
@@ -111,6 +113,12 @@ impl SegmentWrite {
     /// Makes the write durable by itself. Only for blocks that were written before, see [`SegmentWrite::run`].
     pub(crate) fn sync_each_piece(&mut self) {
         self.syncs_pieces = true;
+    }
+
+    /// For a backlog: the write goes to the disk in small pieces, behind those of producers.
+    pub(crate) fn take_turns(&mut self) {
+        self.takes_turns = true;
+        self.file.use_for_backlog();
     }
 
     pub(crate) fn hash_with(&mut self, seed: u64) {
@@ -136,8 +144,9 @@ impl SegmentWrite {
         std::mem::take(&mut self.cached)
     }
 
+    /// `None` also if it has waited for turns, because its time then says nothing about the disk.
     pub(crate) fn timed(&self) -> Option<TimedWrite> {
-        self.timed
+        self.timed.filter(|_| !self.takes_turns)
     }
 
     /// `None` if the write failed. The file then has its old batches, and anything after them.
@@ -247,7 +256,11 @@ impl SegmentWrite {
 
     /// A piece has whole batches, because readers get each batch as one slice of memory. Only a huge batch is split.
     fn next_piece_bytes(&self) -> usize {
-        let piece_bytes = thresholds::pick(PIECE_BYTES, PIECE_BYTES_SIMULATED) as usize;
+        let piece_bytes = match self.takes_turns {
+            true => reactor::disk::PIECE_BYTES,
+            false => PIECE_BYTES,
+        };
+        let piece_bytes = thresholds::pick(piece_bytes, PIECE_BYTES_SIMULATED) as usize;
         let mut sizes = self.batches.iter().map(Bytes::len);
         let mut bytes = sizes.next().unwrap_or(0);
         if bytes > UNSPLIT_PIECES_MAX * piece_bytes {

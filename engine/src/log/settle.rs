@@ -100,6 +100,9 @@ impl State {
         if self.active.reused.is_some() {
             write.keep_length();
         }
+        if self.routing.ends_with_backlog() {
+            write.take_turns();
+        }
         self.active.allocated_bytes = self.active.allocated_bytes.max(write.file_bytes());
         self.active.segment.set_final_bytes(self.active.tail.written());
         Some(write)

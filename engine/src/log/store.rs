@@ -21,6 +21,7 @@ impl State {
     ) -> Result<Option<u64>, AppendError> {
         let (size_bytes, gap) = (batch.len() as u64, base_offset.0 - self.end_offset.0);
         let route = self.route(batch.len(), gap);
+        self.routing.note_append();
         let gap = u32::try_from(gap).unwrap_or(u32::MAX); // the journal takes only gaps that fit
         let (sequence, journal) = match (route, self.journal.clone()) {
             (Route::PageCache, _) | (_, None) => {
