@@ -20,10 +20,11 @@ use super::erase;
 use super::files::Files;
 use super::format::{BLOCK_BYTES, EntryHeader, FRAME_HEADER_BYTES, frame_bytes};
 use super::outbox::{Body, OpenSequence, Outbox, Parcel};
+use super::stragglers::Stragglers;
 use crate::planted::{self, Bug};
 
 /// A concurrent write costs another flush, which pays off only from this size. A smaller group waits for the first
-/// write. A guess to be measured.
+/// write, unless it has [`Stragglers`]. A guess.
 const CONCURRENT_BYTES_MIN: usize = 32 << 10;
 /// After two appends at the same time, others are expected during this number of writes. A guess. A single producer that
 /// waits for each acknowledgement is alone: a pause would only delay it.
@@ -49,6 +50,7 @@ pub(super) struct Frames {
     is_writer_called: bool,
     /// A writer waits for the end of a [`Next::Pause`].
     is_paused: bool,
+    stragglers: Stragglers,
     pub(super) brake: Brake,
     /// A writer waits for the brake.
     pub(super) is_braked: bool,
@@ -143,6 +145,7 @@ impl Frames {
             idle_writers: vec![None; writer_count],
             is_writer_called: false,
             is_paused: false,
+            stragglers: Stragglers::default(),
             brake: Brake::default(),
             is_braked: false,
             is_full: false,
@@ -251,13 +254,20 @@ impl Frames {
         self.groups.len() > 1 || self.groups.front().is_some_and(is_large)
     }
 
+    fn stragglers_due(&self) -> Option<Instant> {
+        self.stragglers
+            .due(self.next_sequence, self.groups.front()?.opened)
+    }
+
     /// Whether a group waits, and the writes in flight leave room for it.
     fn may_write(&self) -> bool {
         let may_overlap = || {
             self.in_flight.len() < self.idle_writers.len()
                 && self.durable >= self.written_alone
                 && !self.is_checkpoint_late
-                && self.is_worth_a_concurrent_write()
+                && (self.is_worth_a_concurrent_write()
+                    || self.stragglers_due().is_some()
+                    || self.in_flight.len() == 1 && self.stragglers.are_in(self.next_sequence - 1))
         };
         !self.groups.is_empty() && !self.is_rewinding && (self.in_flight.is_empty() || may_overlap())
     }
@@ -300,8 +310,13 @@ impl Frames {
         let now = now();
         let waited = now.saturating_since(self.last_write);
         let expects_more = self.writes_in_company > 0 && !self.is_closing;
-        if waited < interval && expects_more && !self.is_worth_a_concurrent_write() {
-            return Next::Pause(interval - waited);
+        let gathering = self.stragglers_due().map(|due| due.saturating_since(now));
+        let pause = match expects_more {
+            true => interval.saturating_sub(waited).max(gathering.unwrap_or_default()),
+            false => Duration::ZERO,
+        };
+        if !pause.is_zero() && !self.is_worth_a_concurrent_write() {
+            return Next::Pause(pause);
         }
         if let Some(pause) = self.brake.pause(now, || self.files.room_bytes()) {
             self.is_braked = true;
@@ -321,6 +336,8 @@ impl Frames {
             return Next::Wait;
         };
         self.last_write = now;
+        self.stragglers
+            .handle_write(now, sequence, group.opened, self.in_flight.is_empty());
         self.writes_in_company = self.writes_in_company.saturating_sub(1);
         self.next_sequence += 1;
         self.brake.note_write(now, sequence, bytes);
@@ -367,6 +384,7 @@ impl Frames {
 
     /// Handles the successful end of a write. Adds the wakers of the groups that are durable now to `ready`, which must be empty.
     pub(super) fn written(&mut self, sequence: u64, ready: &mut Vec<Waker>) {
+        self.stragglers.handle_written(now(), sequence);
         let at = usize::try_from(sequence - self.durable - 1).unwrap_or(usize::MAX);
         if let Some(write) = self.in_flight.get_mut(at) {
             write.is_done = true;

@@ -46,6 +46,7 @@ mod ring;
 mod ring_file;
 pub mod scan;
 mod settle;
+mod stragglers;
 mod target;
 mod wakeup;
 mod writer;
