@@ -203,6 +203,14 @@ types::planted_bugs! {
         BrokerEpochNotChecked,
         /// A follower names its latest epoch to the leader, although it has no record of that epoch.
         EmptyEpochPresented,
+        /// A follower reports the records of a stream as soon as it has appended them.
+        ReportedBeforeSync,
+        /// A leader counts the records that it has sent, not those that the follower has reported.
+        SentCountsAsDurable,
+        /// A follower appends a response of a stream that has ended.
+        LateResponseUsed,
+        /// A follower grants its window only once.
+        WindowNotReopened,
     }
 
     /// Each has a schedule in `control/metadata/src/controller/tests/alter_partition.rs`.

@@ -12,11 +12,13 @@
 //!           --error-----> Paused until
 //! ```
 //! After each action the shard reports the new state of the log ([`Follower::handle_log`]). Until then the follower
-//! does not fetch.
+//! does not fetch. In a stream ([`super::stream`]), it takes the next response as soon as it has appended one
+//! ([`Follower::handle_appended`]), and its position follows when the records are on its disk ([`Follower::handle_durable`]).
 //!
 //! | response of the leader | our action | why no committed record is lost |
 //! |---|---|---|
 //! | records, but our log has more records after the fetch offset, not yet on our disk | sync them, fetch again from the new end | the leader may lack these records, and only a fetch from our log end shows it; appending behind them would make the logs diverge |
+//! | anything but further records or an error, after records of the same stream | sync, fetch again from the log end | the leader has judged an older position, and a report of records that we would truncate may be on its way |
 //! | records, but our log ends before the fetch offset | fetch again from the log end | the closed log has lost records; appending would leave a hole |
 //! | records of an earlier epoch than our latest, or after a gap, and our latest epoch has no record | remove that epoch, fetch again | all records stay |
 //! | records, and a purge of offsets that were compacted when our copy began | truncate our open transactions, adopt the purge, fetch again | we have no value that a purged tombstone deletes, and no transaction that waits for a purged marker |
@@ -223,6 +225,10 @@ pub struct Follower {
     state: FollowerState,
     position: FetchPosition,
     action: Option<FollowerAction>,
+    /// See [`Follower::stream_number`].
+    stream_number: u64,
+    /// The log end after the last response, if the stream has had records. The next response continues there.
+    streamed_to: Option<Offset>,
     /// A start at the tiered end has failed. From then on, the follower takes all records that the leader sends.
     avoids_bucket: bool,
 }
@@ -236,6 +242,8 @@ impl Follower {
             state: FollowerState::Fetching,
             position,
             action: None,
+            stream_number: 0,
+            streamed_to: None,
             avoids_bucket: false,
         }
     }
@@ -252,6 +260,16 @@ impl Follower {
         self.position
     }
 
+    /// Changes whenever the responses to earlier fetches no longer continue the log.
+    pub(super) fn stream_number(&self) -> u64 {
+        self.stream_number
+    }
+
+    pub(super) fn end_stream(&mut self) {
+        self.stream_number += 1;
+        self.streamed_to = None;
+    }
+
     /// The position to fetch from; `None` if the follower must not fetch now.
     pub fn to_fetch(&self) -> Option<FetchPosition> {
         (self.state == FollowerState::Fetching).then_some(self.position)
@@ -261,18 +279,20 @@ impl Follower {
     pub fn handle_epoch(&mut self, leader_epoch: LeaderEpoch) {
         debug_assert!(leader_epoch >= self.leader_epoch);
         self.leader_epoch = leader_epoch;
+        self.end_stream();
         if let FollowerState::Paused { .. } = self.state {
             self.state = FollowerState::Fetching;
         }
     }
 
-    /// Handles the leader's response to a fetch from [`Follower::position`].
+    /// Handles the leader's response to a fetch from [`Follower::position`], or the next response of that stream.
     pub fn handle_fetched(&mut self, now: Instant, fetched: &FetchedPartition, log: &impl FollowerLog) {
         debug_assert_eq!(self.state, FollowerState::Fetching);
+        let from = self.streamed_to.unwrap_or(self.position.offset);
         let action = match fetched.refusal {
             None => match fetched.diverging.filter(|_| !planted::is(Bug::DivergenceIgnored)) {
-                None if log.end_offset() > self.position.offset => Some(FollowerAction::Commit),
-                None if log.end_offset() < self.position.offset => None,
+                None if log.end_offset() > from => Some(FollowerAction::Commit),
+                None if log.end_offset() < from => None,
                 None if !self.avoids_bucket && may_skip_to_tiered_end(fetched, log) => {
                     Some(FollowerAction::StartAtTieredEnd)
                 }
@@ -305,8 +325,14 @@ impl Follower {
         };
         match action {
             Some(action) => {
+                let is_trusted =
+                    self.streamed_to.is_none() || matches!(action, FollowerAction::Append { .. });
                 self.state = FollowerState::Working;
-                self.action = Some(action);
+                self.action = Some(if is_trusted {
+                    action
+                } else {
+                    FollowerAction::Commit
+                });
             }
             None => {
                 // A failed action may have changed the log. The old position would get the same response for ever.
@@ -327,6 +353,32 @@ impl Follower {
         self.position = position;
         self.state = FollowerState::Fetching;
         self.action = None;
+        self.end_stream();
+    }
+
+    /// In a stream, the log has all records of [`FollowerAction::Append`]. They need not be on the disk yet.
+    pub fn handle_appended(&mut self, log: &impl FollowerLog) {
+        if log.end_offset() > self.position.offset {
+            self.streamed_to = Some(log.end_offset());
+        }
+        if planted::is(Bug::ReportedBeforeSync) {
+            self.position.offset = log.end_offset();
+        }
+        self.state = FollowerState::Fetching;
+        self.action = None;
+    }
+
+    /// Records of a stream are on the disk. That stream may have ended since.
+    pub fn handle_durable(&mut self, log: &impl FollowerLog) {
+        let position = FetchPosition::of(log);
+        self.position.log_start = position.log_start;
+        if self.state != FollowerState::Fetching || position.offset <= self.position.offset {
+            return;
+        }
+        match self.streamed_to {
+            Some(end) if end == log.end_offset() => self.position = position,
+            Some(_) | None => self.handle_log(log),
+        }
     }
 
     /// A new log start is on the disk. This may happen in any state, also while a fetch is in flight.
@@ -347,6 +399,7 @@ impl Follower {
     }
 
     fn pause(&mut self, now: Instant) {
+        self.end_stream();
         self.state = FollowerState::Paused {
             until: now + self.pause,
         };

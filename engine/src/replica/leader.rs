@@ -72,6 +72,8 @@ pub struct FollowerFetch {
     /// Everything below is on its stable storage.
     pub offset: Offset,
     pub log_start: Offset,
+    /// The end of the records that a stream has sent. Without a stream, it equals `offset`.
+    pub sent_to: Offset,
 }
 
 /// A change of the ISR to request from the controller.
@@ -156,7 +158,8 @@ struct Follower {
     fetched: Option<FollowerFetch>,
     /// When the follower last had all records of our log.
     caught_up_at: Option<Instant>,
-    /// Time of the follower's last fetch, and the end of our log at that time. `None` also if it has left the ISR since.
+    /// Time of the follower's last fetch, and the end of our log at that time. `None` also if it has left the ISR since. In a stream, an
+    /// earlier fetch stays here while the records up to its end are on their way.
     last_fetch: Option<(Instant, Offset)>,
 }
 
@@ -423,6 +426,13 @@ impl Leader {
     pub fn handle_fetch(&mut self, now: Instant, log: LogEnds, fetch: FollowerFetch) {
         self.log = log;
         let end = log.end;
+        let fetch = match planted::is(Bug::SentCountsAsDurable) {
+            true => FollowerFetch {
+                offset: fetch.sent_to,
+                ..fetch
+            },
+            false => fetch,
+        };
         let Some(follower) = self
             .followers
             .iter_mut()
@@ -438,7 +448,12 @@ impl Leader {
             // It now has all records that existed at its previous fetch, so it keeps up, however fast the log grows.
             follower.caught_up_at = follower.caught_up_at.max(Some(at));
         }
-        follower.last_fetch = Some((now, end));
+        // A busy stream always has further records in flight, so no report would reach the end at the one before it.
+        let is_on_its_way =
+            |(_, end_then): (Instant, Offset)| fetch.offset < end_then && end_then <= fetch.sent_to;
+        if !follower.last_fetch.is_some_and(is_on_its_way) {
+            follower.last_fetch = Some((now, end));
+        }
         follower.fetched = Some(fetch);
         self.review(now);
     }

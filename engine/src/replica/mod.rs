@@ -1,7 +1,8 @@
 //! Replication rules of a partition. Pure code: no clock, no network, no disk.
 //!
 //! [`Leader`] tracks the offset of each follower, advances the high watermark and asks for changes of the ISR.
-//! [`Follower`] decides where to fetch from, and what to do if its log diverges from the leader's. [`Throttle`] limits
+//! [`Follower`] decides where to fetch from, and what to do if its log diverges from the leader's. [`Sending`], [`Announced`] and
+//! [`Window`] keep a stream in order. [`Throttle`] limits
 //! the bandwidth of moves, [`ThrottleQueue`] shares it between shards, and [`Growth`] exempts what producers write meanwhile.
 //!
 //! Contract with the shard:
@@ -19,6 +20,7 @@ mod growth;
 mod leader;
 #[cfg(test)]
 mod model;
+mod stream;
 mod throttle;
 mod throttle_queue;
 
@@ -31,5 +33,6 @@ pub use leader::{
     ASK_AGAIN_AFTER, AlterIsr, AlterRefusal, FollowerFetch, FollowerLag, FollowerView, Leader, LeaderAction,
     LogEnds, PartitionState, Replica,
 };
+pub use stream::{Announced, Announcement, Sending, Window};
 pub use throttle::Throttle;
 pub use throttle_queue::ThrottleQueue;

@@ -1,10 +1,12 @@
 //! A random test of leader and follower: three replicas and a controller. Messages are delayed, duplicated, lost and
-//! reordered. Crashes lose unsynced records. Fenced brokers do not know that they are fenced.
+//! reordered. Crashes lose unsynced records. Fenced brokers do not know that they are fenced. Followers change between ordinary fetches
+//! and [`streams`].
 //!
 //! Checked after every step: every later leader has all records that a leader reported as committed, and replicas agree
 //! up to the lower of their high watermarks.
 
 mod schedules;
+mod streams;
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -13,7 +15,7 @@ use reactor::Instant;
 
 use super::{
     AlterIsr, Diverging, FetchPosition, FetchedPartition, Follower, FollowerAction, FollowerFetch,
-    FollowerLog, FollowerState, Leader, LeaderAction, LogEnds, PartitionState, Replica,
+    FollowerLog, Leader, LeaderAction, LogEnds, PartitionState, Replica,
 };
 use crate::log::epoch_cache::EpochCache;
 use types::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionEpoch};
@@ -100,29 +102,33 @@ struct Broker {
     broker_epoch: BrokerEpoch,
     /// Decisions that this broker has not yet seen, in order.
     metadata: VecDeque<Decided>,
+    /// `None`: it sends ordinary fetches.
+    link: Option<streams::Link>,
+}
+
+/// A follower's position, as its leader gets it.
+#[derive(Clone, Copy, Debug)]
+struct Fetch {
+    from: usize,
+    to: usize,
+    epoch: LeaderEpoch,
+    broker_epoch: BrokerEpoch,
+    position: FetchPosition,
+}
+
+#[derive(Clone, Debug)]
+struct Answer {
+    first_offset: Offset,
+    high_watermark: i64,
+    diverging: Option<Diverging>,
+    records: Vec<Record>,
 }
 
 #[derive(Clone, Debug)]
 enum Message {
-    Fetch {
-        from: usize,
-        to: usize,
-        epoch: LeaderEpoch,
-        broker_epoch: BrokerEpoch,
-        position: FetchPosition,
-    },
-    Answer {
-        to: usize,
-        epoch: LeaderEpoch,
-        asked: FetchPosition,
-        high_watermark: i64,
-        diverging: Option<Diverging>,
-        records: Vec<Record>,
-    },
-    Alter {
-        from: usize,
-        change: AlterIsr,
-    },
+    Fetch(Fetch),
+    Answer(Fetch, Answer),
+    Alter { from: usize, change: AlterIsr },
 }
 
 struct World {
@@ -136,6 +142,8 @@ struct World {
     next_broker_epoch: i64,
     elections: usize,
     expansions: usize,
+    /// Responses that a follower took before the records of earlier ones were on its disk.
+    streamed: usize,
 }
 
 impl World {
@@ -169,6 +177,7 @@ impl World {
                 leader: None,
                 broker_epoch: BrokerEpoch(id as i64),
                 metadata: VecDeque::from([decided.clone()]),
+                link: None,
             })
             .collect();
         World {
@@ -182,6 +191,7 @@ impl World {
             next_broker_epoch: 100,
             elections: 0,
             expansions: 0,
+            streamed: 0,
         }
     }
 
@@ -199,10 +209,16 @@ impl World {
         match self.below(100) {
             0..15 => self.produce(broker),
             15..35 => self.sync(broker),
+            35..70 if self.brokers[broker].link.is_some() => self.step_stream(broker),
             35..55 => self.fetch(broker),
             55..80 => self.deliver(),
             80..94 => self.apply_metadata(broker),
-            94..96 => self.check_lag(broker),
+            94 => self.check_lag(broker),
+            95 => match self.below(6) {
+                0 => self.connect(broker),
+                1 => self.disconnect(broker),
+                _ => self.check_lag(broker),
+            },
             96..98 => {
                 // Rare enough that ISRs can grow again.
                 if self.below(3) == 0 {
@@ -241,10 +257,12 @@ impl World {
     fn sync_records(&mut self, id: usize, more: usize) {
         let broker = &mut self.brokers[id];
         broker.log.durable += more;
-        if let Role::Leader(leader) = &mut broker.role {
-            leader.handle_durable(self.now, broker.log.ends());
-            self.run_actions(id);
+        match &mut broker.role {
+            Role::Leader(leader) => leader.handle_durable(self.now, broker.log.ends()),
+            Role::Follower(follower) => follower.handle_durable(&broker.log),
+            Role::Idle => {}
         }
+        self.run_actions(id);
     }
 
     fn fetch(&mut self, id: usize) {
@@ -258,13 +276,13 @@ impl World {
             return;
         }
         follower.handle_log(&broker.log);
-        self.messages.push(Message::Fetch {
+        self.messages.push(Message::Fetch(Fetch {
             from: id,
             to: leader,
             epoch: broker.epoch,
             broker_epoch: broker.broker_epoch,
             position: follower.position(),
-        });
+        }));
     }
 
     fn deliver(&mut self) {
@@ -285,42 +303,37 @@ impl World {
 
     fn receive(&mut self, message: Message) {
         match message {
-            Message::Fetch {
-                from,
-                to,
-                epoch,
-                broker_epoch,
-                position,
-            } => self.serve(from, to, epoch, broker_epoch, position),
-            Message::Answer {
-                to,
-                epoch,
-                asked,
-                high_watermark,
-                diverging,
-                records,
-            } => self.handle_answer(to, epoch, asked, high_watermark, diverging, records),
+            Message::Fetch(fetch) => {
+                let count_max = 1 + self.below(4);
+                let answer = self.serve(fetch, fetch.position.offset, count_max);
+                self.messages
+                    .extend(answer.map(|answer| Message::Answer(fetch, answer)));
+            }
+            Message::Answer(fetch, answer) => {
+                let broker = &self.brokers[fetch.from];
+                let is_asked = |follower: &Follower| {
+                    follower.leader_epoch() == fetch.epoch && follower.to_fetch() == Some(fetch.position)
+                };
+                if broker.link.is_none()
+                    && matches!(&broker.role, Role::Follower(follower) if is_asked(follower))
+                {
+                    self.handle_answer(fetch.from, answer);
+                }
+            }
             Message::Alter { from, change } => self.alter(from, &change),
         }
     }
 
-    fn serve(
-        &mut self,
-        from: usize,
-        to: usize,
-        epoch: LeaderEpoch,
-        broker_epoch: BrokerEpoch,
-        position: FetchPosition,
-    ) {
-        let limit = 1 + self.below(4);
-        let now = self.now;
-        let broker = &mut self.brokers[to];
+    /// The leader notes the follower's position, and reads from `sent_to` on.
+    fn serve(&mut self, fetch: Fetch, sent_to: Offset, count_max: usize) -> Option<Answer> {
+        let (now, position, broker_epoch) = (self.now, fetch.position, fetch.broker_epoch);
+        let broker = &mut self.brokers[fetch.to];
         let Role::Leader(leader) = &mut broker.role else {
-            return;
+            return None;
         };
-        let replica = BrokerId(from as i32);
-        if broker.epoch != epoch || !leader.knows(replica, broker_epoch) {
-            return;
+        let replica = BrokerId(fetch.from as i32);
+        if broker.epoch != fetch.epoch || !leader.knows(replica, broker_epoch) {
+            return None;
         }
         let known = broker.log.end_of_epoch(position.last_epoch);
         let diverging = match known {
@@ -344,48 +357,35 @@ impl World {
                     broker_epoch,
                     offset: position.offset,
                     log_start: Offset(0),
+                    sent_to,
                 },
             );
-            let after = broker.log.records.iter().skip(position.offset.0 as usize);
-            records = after.take(limit).copied().collect();
+            let after = broker.log.records.iter().skip(sent_to.0 as usize);
+            records = after.take(count_max).copied().collect();
         }
-        self.run_actions(to);
-        self.messages.push(Message::Answer {
-            to: from,
-            epoch,
-            asked: position,
-            high_watermark: self.brokers[to].high_watermark,
+        self.run_actions(fetch.to);
+        Some(Answer {
+            first_offset: sent_to,
+            high_watermark: self.brokers[fetch.to].high_watermark,
             diverging,
             records,
-        });
+        })
     }
 
-    fn handle_answer(
-        &mut self,
-        id: usize,
-        epoch: LeaderEpoch,
-        asked: FetchPosition,
-        high_watermark: i64,
-        diverging: Option<Diverging>,
-        records: Vec<Record>,
-    ) {
-        let now = self.now;
-        let broker = &mut self.brokers[id];
+    fn handle_answer(&mut self, id: usize, answer: Answer) {
+        let (now, broker) = (self.now, &mut self.brokers[id]);
         let Role::Follower(follower) = &mut broker.role else {
             return;
         };
-        let is_asked = follower.leader_epoch() == epoch
-            && follower.position() == asked
-            && follower.state() == FollowerState::Fetching;
-        if !is_asked {
-            return;
-        }
         let fetched = FetchedPartition {
             refusal: None,
-            high_watermark: Offset(high_watermark),
+            high_watermark: Offset(answer.high_watermark),
             log_start: Offset(0),
-            diverging,
-            first_batch: records.first().map(|record| (asked.offset, record.epoch)),
+            diverging: answer.diverging,
+            first_batch: answer
+                .records
+                .first()
+                .map(|record| (answer.first_offset, record.epoch)),
             tiered: None,
             purge: None,
             cleaned: Offset(0),
@@ -393,10 +393,23 @@ impl World {
         follower.handle_fetched(now, &fetched, &broker.log);
         match follower.poll_action() {
             Some(FollowerAction::Append { high_watermark, .. }) => {
-                records.into_iter().for_each(|record| broker.log.push(record));
-                broker.log.durable = broker.log.records.len();
+                assert_eq!(
+                    answer.first_offset,
+                    broker.log.end_offset(),
+                    "a response continues the log"
+                );
+                answer
+                    .records
+                    .into_iter()
+                    .for_each(|record| broker.log.push(record));
+                if broker.link.is_none() {
+                    broker.log.durable = broker.log.records.len();
+                }
                 let committed = high_watermark.0.min(broker.log.durable as i64);
                 broker.high_watermark = broker.high_watermark.max(committed);
+                if broker.link.is_some() {
+                    return follower.handle_appended(&broker.log);
+                }
             }
             Some(FollowerAction::TruncateTo(to) | FollowerAction::StartOverAt(to)) => {
                 broker.log.truncate(to.0 as usize);
@@ -552,6 +565,7 @@ impl World {
         broker.epoch = LeaderEpoch(-1);
         broker.broker_epoch = epoch;
         broker.metadata.clear();
+        broker.link = None;
         // Messages that the broker sent before may still arrive.
         self.decided.state.replicas[id].broker_epoch = Some(epoch);
         self.decided.state.replicas[id].is_active = true;
@@ -595,6 +609,7 @@ impl World {
                 }
             }
             Role::Leader(_) | Role::Idle => {
+                broker.link.iter_mut().for_each(streams::Link::leave_session);
                 broker.role = Role::Follower(Follower::new(
                     state.leader_epoch,
                     pause,
@@ -624,6 +639,7 @@ impl World {
 
 fn run(seed: u64, steps: usize) -> World {
     let mut world = World::new(seed);
+    (0..seed as usize % (BROKERS + 1)).for_each(|id| world.connect(id));
     for _ in 0..steps {
         world.step();
     }
@@ -634,15 +650,17 @@ fn run(seed: u64, steps: usize) -> World {
 /// different records.
 #[test]
 fn acknowledged_records_survive() {
-    let (mut acknowledged, mut elections, mut expansions) = (0, 0, 0);
+    let (mut acknowledged, mut elections, mut expansions, mut streamed) = (0, 0, 0, 0);
     for seed in 1..=300 {
         let world = run(seed, 2000);
         acknowledged += world.acknowledged.len();
         elections += world.elections;
         expansions += world.expansions;
+        streamed += world.streamed;
     }
     // Without these minimums the test could pass without testing anything.
     assert!(acknowledged > 3000, "{acknowledged} acknowledged");
     assert!(elections > 1000, "{elections} elections");
     assert!(expansions > 300, "{expansions} expansions");
+    assert!(streamed > 300, "{streamed} responses beside undurable records");
 }

@@ -392,3 +392,12 @@ fn an_error_causes_a_pause_that_a_new_epoch_ends() {
     follower.handle_log(&log);
     assert!(follower.to_fetch().is_some());
 }
+
+/// Breaks in production: a replica changes its connection while a new log start is synced, and DeleteRecords times out for ever.
+#[test]
+fn a_stream_without_records_reports_a_new_log_start() {
+    let position = FetchPosition::of(&test_log(0, 9, &[(1, 0)]));
+    let mut follower = Follower::new(LeaderEpoch(1), Duration::ZERO, position);
+    follower.handle_durable(&test_log(5, 9, &[(1, 0)]));
+    assert_eq!(follower.position().log_start, Offset(5));
+}

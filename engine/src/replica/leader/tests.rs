@@ -51,6 +51,7 @@ fn fetch(id: i32, offset: i64) -> FollowerFetch {
         broker_epoch: BrokerEpoch(100 + i64::from(id)),
         offset: Offset(offset),
         log_start: Offset(0),
+        sent_to: Offset(offset),
     }
 }
 
@@ -71,6 +72,25 @@ fn actions(leader: &mut Leader) -> String {
         }
     }
     text
+}
+
+/// Breaks in production: under a steady load, all followers leave the ISR every 30 seconds. Or one that falls behind never does.
+#[test]
+fn a_stream_keeps_up_although_its_reports_trail_the_end() {
+    let mut leader = leader(&[1, 2, 3]);
+    for second in 3..100 {
+        let (now, log) = (at(second as u64 * 1000), ends(0, second));
+        leader.handle_append(now, log);
+        for (id, sent_to) in [(2, second - 1), (3, second - 2)] {
+            let report = FollowerFetch {
+                sent_to: Offset(sent_to),
+                ..fetch(id, second - 3)
+            };
+            leader.handle_fetch(now, log, report);
+        }
+    }
+    leader.handle_timer(at(100_000), ends(0, 99));
+    assert_eq!(actions(&mut leader), "alter 0 1@101 2@102\n");
 }
 
 /// Breaks in production: a producer with acks=all gets its answer for a record that only the leader has.

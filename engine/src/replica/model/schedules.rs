@@ -1,6 +1,7 @@
-//! Orders of events that lose an acknowledged record if one rule is left out. Broker 0 leads at first. Each schedule
-//! ends with an election, at which the model checks that the new leader has all acknowledged records.
+//! Orders of events that lose an acknowledged record if one rule is left out. Broker 0 leads at first. Most schedules
+//! end with an election, at which the model checks that the new leader has all acknowledged records.
 
+use super::streams::WINDOW_BYTES;
 use super::{BROKERS, Message, Role, World};
 use crate::planted::{Bug, assert_found};
 use crate::replica::leader::{ASK_AGAIN_AFTER, AlterRefusal};
@@ -15,6 +16,12 @@ fn each_planted_bug_loses_a_record_in_its_schedule() {
             Bug::PendingMembersNotCounted => new_member_is_elected_before_the_leader_knows_it,
             Bug::BrokerEpochNotChecked => fetch_of_a_lost_disk_arrives_late,
             Bug::EmptyEpochPresented => older_copy_begins_its_former_epoch_again,
+            Bug::ReportedBeforeSync | Bug::SentCountsAsDurable => streamed_record_is_only_in_memory,
+            Bug::LateResponseUsed => truncation_of_an_earlier_epoch_arrives_late,
+            Bug::WindowNotReopened => {
+                assert_found(*bug, stream_outlasts_its_window, "the stream has stopped");
+                continue;
+            }
             _ => panic!("{bug:?} has no schedule"),
         };
         assert_found(*bug, schedule, "lacks offset 0");
@@ -111,7 +118,71 @@ fn older_copy_begins_its_former_epoch_again() {
     world.hand_over_to(0);
 }
 
+/// Only the durable end of a stream acknowledges records.
+fn streamed_record_is_only_in_memory() {
+    let mut world = World::started();
+    world.connect(2);
+    world.produce_synced(0);
+    world.replicate(1);
+    world.replicate(1);
+    world.stream(2);
+    world.stream(2);
+    // The power of all three fails, and broker 2 comes back first.
+    world.set_active(1);
+    world.set_active(0);
+    world.restart_with(2, 0);
+}
+
+/// A response counts only for the stream in which it was sent.
+fn truncation_of_an_earlier_epoch_arrives_late() {
+    let mut world = World::started();
+    world.produce_synced(0);
+    world.replicate(2);
+    world.connect(2);
+    world.hand_over_to(1);
+    world.report(2);
+    world.apply_report(2);
+    world.push(2);
+    // Broker 1 gets the record after all, and leads again on the same connection.
+    world.hand_over_to(0);
+    world.replicate(1);
+    world.replicate(1);
+    world.hand_over_to(1);
+    world.replicate(0);
+    world.report(2);
+    world.apply_report(2);
+    assert_eq!(world.acknowledged.len(), 1);
+    world.take_response(2);
+    world.hand_over_to(2);
+}
+
+/// The window moves on with the follower's fsyncs.
+fn stream_outlasts_its_window() {
+    let mut world = World::started();
+    let (followers, count) = ([1, 2], 3 * WINDOW_BYTES as usize);
+    followers.into_iter().for_each(|id| world.connect(id));
+    for _ in 0..count {
+        world.produce_synced(0);
+        for id in followers {
+            world.stream(id);
+            let log = &world.brokers[id].log;
+            world.sync_records(id, log.records.len() - log.durable);
+            world.stream(id);
+        }
+    }
+    assert_eq!(world.acknowledged.len(), count, "the stream has stopped");
+}
+
 impl World {
+    /// One fetch of a stream and one response, without an fsync.
+    fn stream(&mut self, follower: usize) {
+        self.report(follower);
+        self.apply_report(follower);
+        self.push(follower);
+        self.take_response(follower);
+        self.check();
+    }
+
     fn started() -> World {
         let mut world = World::new(1);
         world.publish();
