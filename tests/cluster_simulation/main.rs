@@ -71,7 +71,7 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 48] = [
+static SCENARIOS: [Entry; 49] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<predecessor::Predecessor>(),
@@ -81,6 +81,7 @@ static SCENARIOS: [Entry; 48] = [
     Entry::of::<abandoned_shares::AbandonedShares>(),
     Entry::of::<checkpoint::Checkpoint>(),
     Entry::of::<costs::SlowDirectory>(),
+    Entry::of::<costs::DistantReplicas>(),
     Entry::of::<same_answers::Clocks>(),
     Entry::of::<same_answers::LastCopy>(),
     Entry::of::<same_answers::Absence>(),

@@ -19,8 +19,8 @@ use super::relief::Holder;
 use super::request_memory::{Arrival, Begun, Intake, RequestMemory};
 use super::set::Shared;
 use super::{
-    Action, CloseReason, Conduct, ConnectionContext, ConnectionCounters, Frame, Limits, Order, Peer, Reading,
-    Reply, Request, RequestNumber, Wait,
+    Action, CloseReason, Conduct, ConnectionContext, ConnectionCounters, Frame, Limits, Order, Outlet, Peer,
+    Reading, Reply, Request, RequestNumber, Wait,
 };
 use crate::frame::missing_bytes;
 use crate::transport::Transport;
@@ -95,6 +95,8 @@ pub(super) struct Connection<S: Service> {
 /// Serves one connection until it is closed.
 pub(super) async fn serve<S: Service>(connection: Rc<Connection<S>>) {
     connection.counters.opened();
+    let outlet: Weak<Connection<S>> = Rc::downgrade(&connection);
+    connection.context.outlet.0.get_or_init(|| outlet);
     let helpers = [
         reactor::spawn(connection.clone().send_answers()),
         reactor::spawn(connection.clone().watch_clock()),
@@ -556,6 +558,28 @@ impl<S: Service> Connection<S> {
         for waiting in self.waiting.take() {
             waiting.abandon();
         }
+    }
+}
+
+impl<S: Service> Outlet for Connection<S> {
+    fn push(self: Rc<Self>, frame: Vec<SendChunk>) {
+        self.peer.borrow_mut().handle_pushed(frame);
+        // In a handler's first poll, the pump that has started it goes on.
+        if !self.is_starting.get() {
+            self.pump();
+        }
+    }
+
+    fn is_congested(&self) -> bool {
+        self.peer.borrow().is_congested()
+    }
+
+    fn has_next_request(&self) -> bool {
+        self.peer.borrow().has_waiting_request()
+    }
+
+    fn changed(&self) -> &Notify {
+        &self.changed
     }
 }
 

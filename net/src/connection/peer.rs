@@ -108,6 +108,9 @@ pub struct Peer {
     /// Requests whose answers are not sent yet, in request order. The first has the number `first`.
     slots: VecDeque<Slot>,
     first: u64,
+    /// Frames of an [`Outlet`](super::Outlet) that are in no send yet. They do not count as unsent answers: a client that sends while it
+    /// receives could otherwise wait for this connection, and this one for the client.
+    pushed: Vec<SendChunk>,
     running_pipelined: usize,
     running_alone: usize,
     unsent_bytes: usize,
@@ -138,6 +141,7 @@ impl Peer {
             last_client_id: StrBytes::new(),
             slots: VecDeque::new(),
             first: 0,
+            pushed: Vec::new(),
             running_pipelined: 0,
             running_alone: 0,
             unsent_bytes: 0,
@@ -268,6 +272,7 @@ impl Peer {
     pub fn handle_failure(&mut self, reason: CloseReason) {
         if self.phase != Phase::Closed {
             self.give_up(0);
+            self.pushed.clear();
             self.sending = None;
             (self.unsent_bytes, self.unsent_memory_bytes) = (0, 0);
             self.phase = Phase::Draining(reason);
@@ -300,6 +305,23 @@ impl Peer {
         self.unsent_memory_bytes += memory_bytes;
         *slot = Slot::Answered(pieces, (bytes, memory_bytes));
         self.stop_running(is_pipelined);
+    }
+
+    /// The running handler sends a frame before its answer. It is ignored if the connection has dropped the request.
+    pub(super) fn handle_pushed(&mut self, frame: Vec<SendChunk>) {
+        match self.running_alone {
+            0 => {}
+            _ if self.pushed.is_empty() => self.pushed = frame,
+            _ => self.pushed.extend(frame),
+        }
+    }
+
+    pub(super) fn is_congested(&self) -> bool {
+        !self.pushed.is_empty()
+    }
+
+    pub(super) fn has_waiting_request(&self) -> bool {
+        matches!(self.slots.back(), Some(Slot::Waiting(_)))
     }
 
     /// True until the request is answered or dropped.
@@ -382,7 +404,7 @@ impl Peer {
     /// The next action. Sends come first, so that clients wait least.
     #[inline]
     pub fn poll_action(&mut self, now: Instant) -> Option<Action> {
-        if let Some(Slot::Answered(..)) = self.slots.front()
+        if (matches!(self.slots.front(), Some(Slot::Answered(..))) || !self.pushed.is_empty())
             && let Some(pieces) = self.poll_send()
         {
             return Some(Action::Send(pieces));
@@ -400,14 +422,19 @@ impl Peer {
     /// False if no request waits to begin.
     #[inline]
     pub(super) fn may_have_request(&self) -> bool {
-        !self.buffer.is_empty() || matches!(self.slots.back(), Some(Slot::Waiting(_)))
+        !self.buffer.is_empty() || self.has_waiting_request()
     }
 
     fn poll_send(&mut self) -> Option<Vec<SendChunk>> {
         if self.sending.is_some() || self.phase == Phase::Closed {
+            // Requests without an answer must not fill the slots during a long send.
+            while matches!(self.slots.front(), Some(Slot::Answered(pieces, _)) if pieces.is_empty()) {
+                self.slots.pop_front();
+                self.first += 1;
+            }
             return None;
         }
-        let mut gathered = Vec::new();
+        let mut gathered = std::mem::take(&mut self.pushed);
         let sending = self.gather(&mut gathered, (0, 0));
         if gathered.is_empty() {
             return None;
@@ -420,7 +447,8 @@ impl Peer {
     /// there were any. Then it counts as a `handle_*`.
     pub(super) fn extend_send(&mut self, pieces: &mut Vec<SendChunk>) -> bool {
         let first = self.first;
-        if let Some(sending) = self.sending {
+        // An answer must not overtake the frames that its handler has pushed.
+        if let Some(sending) = self.sending.filter(|_| self.pushed.is_empty()) {
             self.sending = Some(self.gather(pieces, sending));
         }
         self.first != first
@@ -528,6 +556,30 @@ mod tests {
         assert_eq!(&rest[..], [0, 0, 0]);
         assert!(rest.capacity() < 1000);
         assert!(frame.body.freeze().try_into_mut().is_ok());
+    }
+
+    /// Breaks in production: during a long send to a follower, its reports pause the connection, and both sides wait for ever.
+    #[test]
+    fn requests_without_an_answer_pass_while_pushed_frames_wait() {
+        let now = reactor::now();
+        let mut peer = Peer::new(Limits::default(), |_| Conduct::default(), now);
+        let request_count = 2 * Limits::default().in_flight_max;
+        for number in 0..request_count {
+            assert_eq!(peer.reading(), Reading::Any);
+            let request = [0, 0, 0, 10, 0, 0, 0, 7, 0, 0, 0, 1, 0xff, 0xff];
+            peer.handle_received(now, BytesMut::from(&request[..]));
+            assert!(peer.has_waiting_request());
+            let Some(Action::Start(started, _)) = peer.poll_action(now) else {
+                panic!("request {number} does not begin")
+            };
+            peer.handle_pushed(vec![SendChunk::Bytes(vec![0; 1 << 16].into())]);
+            peer.handle_answer(now, started, Reply::None);
+            assert_eq!(peer.poll_action(now).is_some(), number == 0);
+            assert_eq!(peer.is_congested(), number > 0);
+        }
+        peer.handle_sent(now);
+        let rest = peer.poll_action(now);
+        assert!(matches!(rest, Some(Action::Send(frames)) if frames.len() == request_count - 1));
     }
 
     #[test]

@@ -13,7 +13,7 @@ use kafka_protocol::protocol::StrBytes;
 use reactor::{Instant, SendChunk};
 use types::Principal;
 
-use super::{Account, CloseReason, Throttle};
+use super::{Account, CloseReason, OutletRef, Throttle};
 use crate::actor::Actor;
 use crate::header::RequestHeader;
 use crate::member_proof::ProofServer;
@@ -114,6 +114,7 @@ pub struct ConnectionContext {
     /// Name and version of the client's software, if it has sent them with ApiVersions.
     pub client_software: RefCell<Option<(StrBytes, StrBytes)>>,
     pub throttle: Throttle,
+    pub outlet: OutletRef,
     /// The memory that its requests cause beyond their own bytes.
     pub memory: Account,
     /// The SASL session, if the listener has SASL.

@@ -133,6 +133,7 @@ impl<S: Service> Connections<S> {
             client_id: RefCell::default(),
             client_software: RefCell::new(None),
             throttle: Default::default(),
+            outlet: Default::default(),
             memory: shared.work.account(),
             session: Default::default(),
             member_proof: Default::default(),

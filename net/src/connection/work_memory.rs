@@ -198,8 +198,8 @@ impl Account {
     }
 
     /// The client is another broker of the cluster, so its requests wait for no memory from now on. Producers keep theirs until
-    /// followers have fetched and coordinators have confirmed. A broker sends one fetch at a time, and most other requests on
-    /// behalf of one that its own limits count.
+    /// followers have fetched and coordinators have confirmed. A broker's fetches run one at a time, and it sends most other
+    /// requests on behalf of one that its own limits count.
     pub fn grant_to_broker(&self) {
         self.0.is_of_broker.set(true);
     }

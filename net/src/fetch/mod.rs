@@ -11,12 +11,14 @@ pub use replica_request::{REPLICA_FETCH_VERSION, ReplicaFetch, ReplicaFetchParti
 pub use replica_response::{ReplicaFetchResponse, ReplicaFetchedPartition};
 pub use request::{FetchPartition, FetchRequest, FetchTopic, ForgottenTopic};
 pub use response::{
-    AbortedTransaction, EpochEndOffset, FetchPartitionResponse, FetchResponse, FetchTopicResponse,
+    AbortedTransaction, EpochEndOffset, FetchPartitionResponse, FetchResponse, FetchTopicResponse, StreamPart,
 };
 pub use wire::messages::{LeaderIdAndEpoch, NodeEndpoint};
 
 /// The first flexible version.
 const FLEXIBLE_SINCE: i16 = 12;
+/// The tag of [`FetchRequest::stream_limit`], and of [`StreamPart`] in a response.
+const STREAM_TAG: u32 = 10_204;
 /// The first version that names topics by id.
 pub const TOPIC_ID_SINCE: i16 = 13;
 

@@ -4,6 +4,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use types::TopicIdPartition;
 use uuid::Uuid;
 
+use super::STREAM_TAG;
 use crate::frame::finish_frame;
 use crate::header::RequestHeader;
 use crate::wire::{Encoding, Writer};
@@ -26,6 +27,8 @@ pub struct ReplicaFetch {
     pub session_id: i32,
     /// 0: a new session.
     pub session_epoch: i32,
+    /// See [`super::FetchRequest::stream_limit`].
+    pub stream_limit: Option<u64>,
 }
 
 /// A partition that has changed since the last fetch of the session, or is new in it.
@@ -94,7 +97,11 @@ impl ReplicaFetch {
         replica_state.i32(self.replica_id);
         replica_state.i64(self.broker_epoch);
         replica_state.end_struct();
-        out.tagged_fields(&[(1, replica_state.into_inner())]);
+        let replica_state = (1, replica_state.into_inner());
+        match self.stream_limit {
+            Some(limit) => out.tagged_fields(&[replica_state, (STREAM_TAG, limit.to_be_bytes().to_vec())]),
+            None => out.tagged_fields(&[replica_state]),
+        }
         finish_frame(out.into_inner())
     }
 }
@@ -124,6 +131,7 @@ mod tests {
             max_bytes: 10 << 20,
             session_id: 9,
             session_epoch: 5,
+            stream_limit: Some(1 << 40),
         };
         let header = RequestHeader {
             api_key: 1,
@@ -140,6 +148,7 @@ mod tests {
         let request = FetchRequest::parse(REPLICA_FETCH_VERSION, &body.freeze()).unwrap();
         assert_eq!((request.replica_id, request.replica_epoch), (4, 77));
         assert_eq!((request.session_id, request.session_epoch), (9, 5));
+        assert_eq!(request.stream_limit, Some(1 << 40));
         let read: Vec<_> = request
             .topics
             .iter()

@@ -5,8 +5,9 @@ use std::ops::Range;
 use bytes::{Bytes, BytesMut};
 use uuid::Uuid;
 
+use super::STREAM_TAG;
 use super::replica_request::REPLICA_FETCH_VERSION;
-use super::response::{CLEANED_TAG, EpochEndOffset, GROWTH_TAG, PURGE_TAG, REMOTE_TIER_TAG};
+use super::response::{CLEANED_TAG, EpochEndOffset, GROWTH_TAG, PURGE_TAG, REMOTE_TIER_TAG, StreamPart};
 use crate::frame::without_frame;
 use crate::shape::ShapeError;
 use crate::wire::{Encoding, Reader, Tag, WireError};
@@ -19,6 +20,8 @@ pub struct ReplicaFetchResponse {
     /// 0 = the leader keeps no session.
     pub session_id: i32,
     pub partitions: Vec<ReplicaFetchedPartition>,
+    /// `None`: the leader answers each fetch once.
+    pub stream_part: Option<StreamPart>,
 }
 
 #[derive(Debug)]
@@ -81,12 +84,23 @@ fn read(reader: &mut Reader<'_>) -> Result<(ReplicaFetchResponse, Ranges), WireE
         }
         reader.end_struct()?;
     }
-    reader.end_struct()?;
+    let mut stream_part = None;
+    reader.tagged_fields(|tag, reader| {
+        if tag != STREAM_TAG {
+            return Ok(Tag::Unknown);
+        }
+        stream_part = Some(match reader.i8()? {
+            0 => StreamPart::Last,
+            _ => StreamPart::Continued,
+        });
+        Ok(Tag::Known)
+    })?;
     let response = ReplicaFetchResponse {
         correlation_id,
         error,
         session_id,
         partitions,
+        stream_part,
     };
     Ok((response, ranges))
 }
@@ -194,7 +208,7 @@ mod tests {
             node_endpoints: Vec::new(),
         };
         let mut frame = BytesMut::new();
-        for piece in response.into_pieces(REPLICA_FETCH_VERSION, 21) {
+        for piece in response.into_stream_pieces(REPLICA_FETCH_VERSION, 21, Some(StreamPart::Continued)) {
             let SendChunk::Bytes(bytes) = piece else {
                 panic!("bytes")
             };
@@ -210,6 +224,7 @@ mod tests {
         let memory = frame.as_ptr_range();
         let response = ReplicaFetchResponse::parse(frame).unwrap();
         assert_eq!((response.correlation_id, response.session_id), (21, 5));
+        assert_eq!(response.stream_part, Some(StreamPart::Continued));
         let records: Vec<&[u8]> = response
             .partitions
             .iter()

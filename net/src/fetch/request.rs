@@ -4,7 +4,7 @@ use bytes::Bytes;
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
-use super::{FLEXIBLE_SINCE, TOPIC_ID_SINCE};
+use super::{FLEXIBLE_SINCE, STREAM_TAG, TOPIC_ID_SINCE};
 use crate::shape::ShapeError;
 use crate::wire::{Encoding, Reader, Tag, WireError};
 
@@ -27,6 +27,9 @@ pub struct FetchRequest {
     pub topics: Vec<FetchTopic>,
     pub forgotten_topics: Vec<ForgottenTopic>,
     pub rack_id: StrBytes,
+    /// A follower asks for a stream: the leader may send records until all responses of the session have had this many bytes of them.
+    /// Only ringlog knows this field.
+    pub stream_limit: Option<u64>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -108,6 +111,7 @@ fn read(version: i16, reader: &mut Reader<'_>) -> Result<FetchRequest, WireError
         topics: reader.array_of(3, |reader| read_topic(version, reader))?,
         forgotten_topics: Vec::new(),
         rack_id: StrBytes::new(),
+        stream_limit: None,
     };
     if version >= 7 {
         request.forgotten_topics = reader.array_of(3, |reader| {
@@ -137,6 +141,7 @@ fn read(version: i16, reader: &mut Reader<'_>) -> Result<FetchRequest, WireError
                 request.replica_epoch = reader.i64()?;
                 reader.end_struct()?;
             }
+            STREAM_TAG => request.stream_limit = Some(reader.i64()?.cast_unsigned()),
             _ => return Ok(Tag::Unknown),
         }
         Ok(Tag::Known)

@@ -9,7 +9,7 @@ use kafka_protocol::protocol::StrBytes;
 use reactor::SendChunk;
 use uuid::Uuid;
 
-use super::{FLEXIBLE_SINCE, LeaderIdAndEpoch, NodeEndpoint, TOPIC_ID_SINCE};
+use super::{FLEXIBLE_SINCE, LeaderIdAndEpoch, NodeEndpoint, STREAM_TAG, TOPIC_ID_SINCE};
 use crate::frame::interleave;
 use crate::header::write_response_header;
 use crate::wire::{Encoding, Writer};
@@ -37,6 +37,14 @@ pub struct FetchResponse {
     pub topics: Vec<FetchTopicResponse>,
     /// Addresses of the leaders in `current_leader` (since v16).
     pub node_endpoints: Vec<NodeEndpoint>,
+}
+
+/// The place of a response among those to one fetch of a stream.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StreamPart {
+    /// The leader sends nothing more until it gets another fetch.
+    Last = 0,
+    Continued = 1,
 }
 
 #[derive(Debug, Clone)]
@@ -116,7 +124,17 @@ impl FetchPartitionResponse {
 
 impl FetchResponse {
     /// Encodes the response as a frame. All bytes around the records are one allocation.
-    pub fn into_pieces(mut self, version: i16, correlation_id: i32) -> Vec<SendChunk> {
+    pub fn into_pieces(self, version: i16, correlation_id: i32) -> Vec<SendChunk> {
+        self.into_stream_pieces(version, correlation_id, None)
+    }
+
+    /// Like [`FetchResponse::into_pieces`]. A follower that has asked for a stream gets `part` instead of `node_endpoints`.
+    pub fn into_stream_pieces(
+        mut self,
+        version: i16,
+        correlation_id: i32,
+        part: Option<StreamPart>,
+    ) -> Vec<SendChunk> {
         let encoding = Encoding::of(version, FLEXIBLE_SINCE);
         let partition_count: usize = self.topics.iter().map(|topic| topic.partitions.len()).sum();
         let copied_bytes = Some(self.record_bytes()).filter(|bytes| *bytes <= COPIED_BYTES_MAX);
@@ -157,8 +175,9 @@ impl FetchResponse {
             }
             out.end_struct();
         }
-        match &self.node_endpoints {
-            endpoints if version >= 16 && !endpoints.is_empty() => {
+        match (part, &self.node_endpoints) {
+            (Some(part), _) => out.tagged_fields(&[(STREAM_TAG, vec![part as u8])]),
+            (None, endpoints) if version >= 16 && !endpoints.is_empty() => {
                 out.tagged_fields(&[(0, out.to_tagged(endpoints, version))])
             }
             _ => out.end_struct(),

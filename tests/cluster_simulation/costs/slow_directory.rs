@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use reactor::sim::seeds::Violation;
 
-use super::at_most;
+use super::{at_most, median_us};
 use crate::access::TOPIC;
 use crate::cluster::{Cluster, LOG_DIRS};
 use crate::plan::Plan;
@@ -14,9 +14,6 @@ use crate::scenario::Scenario;
 use crate::steps;
 
 const DELAY: Duration = Duration::from_millis(20);
-/// The earlier delay of the other log directory, which was even slower.
-const EARLIER_DELAY: Duration = Duration::from_millis(40);
-const WRITES: usize = 41;
 
 /// Two partitions share the follower's connection, and both get records all the time. The one in the other directory keeps its latency.
 pub struct SlowDirectory;
@@ -25,9 +22,14 @@ impl Scenario for SlowDirectory {
     const SEEDS: u64 = 3;
     const NAME: &'static str = "slow-directory";
 
-    fn plan(_: u64) -> Plan {
+    fn plan(seed: u64) -> Plan {
         Plan {
             log_dirs: 2,
+            // One batch in the slow directory then fills the window.
+            properties: match seed % 2 {
+                0 => &[],
+                _ => &["replica.fetch.response.max.bytes=64"],
+            },
             ..Plan::quiet(3, 2)
         }
     }
@@ -52,10 +54,7 @@ impl Scenario for SlowDirectory {
             };
             Path::new(*LOG_DIRS.iter().find(has_it).expect("a directory"))
         };
-        disk.set_directory_delay(dir_of(0), EARLIER_DELAY);
-        median_us(cluster, 2, 0)?;
         disk.set_directory_delay(dir_of(1), DELAY);
-        median_us(cluster, 3, 0)?; // the follower learns the new times
         at_most(
             "µs beside a slow directory",
             median_us(cluster, 4, 0)?,
@@ -67,19 +66,4 @@ impl Scenario for SlowDirectory {
         assert!(slow_us >= delay_us, "producers wait for the slow follower");
         at_most("µs in the slow directory", slow_us, (delay_us + usual_us) * 5 / 4)
     }
-}
-
-/// The simulated time of a write with `acks=all`.
-fn median_us(cluster: &mut Cluster, producer: u32, partition: usize) -> Result<u64, Violation> {
-    steps::run(cluster, "the records are written", async move |access| {
-        let mut producer = Producer::new(producer, Acks::All, Duration::ZERO, access);
-        let mut times = [0; WRITES];
-        for time in &mut times {
-            let began = reactor::now();
-            producer.write(partition, 1).await;
-            *time = reactor::now().saturating_since(began).as_micros() as u64;
-        }
-        times.sort_unstable();
-        times[WRITES / 2]
-    })
 }

@@ -57,6 +57,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             version,
             correlation_id,
             client_id: call.request.header.client_id.clone(),
+            connection: call.request.connection.clone(),
         };
         // boxed: consumers must not pay for the size of this future
         return Ok(Box::pin(replication::answer(shard, follower, request)).await);

@@ -30,6 +30,7 @@ pub fn connection() -> Rc<ConnectionContext> {
         client_id: RefCell::default(),
         client_software: RefCell::default(),
         throttle: Default::default(),
+        outlet: Default::default(),
         memory: Default::default(),
         session: Default::default(),
         member_proof: Default::default(),

@@ -1,19 +1,19 @@
-//! The partitions that this shard follows, with one fetcher per leading broker, and a second one for new replicas.
+//! The partitions that this shard follows, with one fetcher per leading broker, and a second one for replicas with a backlog.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::rc::Rc;
 use std::time::Duration;
 
-use engine::replica::{FetchPosition, Follower, FollowerState};
+use engine::replica::{Announced, Announcement, FetchPosition, Follower, FollowerState};
 use net::fetch::{ReplicaFetchPartition, to_i32};
 use reactor::Instant;
 use reactor::sync::Notify;
 use types::{BrokerId, LeaderEpoch, Offset, TopicIdPartition};
 
-use super::commits::Commits;
+use super::commits::Undurable;
 use super::followed_partitions::{Position, doubting};
-use super::leader_session::Purpose;
+use super::leader_session::{LeaderLink, Purpose};
 use super::throttles::Turns;
 use super::{fetcher, follower_throttle};
 use crate::shard::Shard;
@@ -50,12 +50,20 @@ impl Fetchers {
         }
         let before = self.source_of.borrow().get(&key).copied();
         // With the same leader, only `hand_over` changes the connection.
-        let source = before.filter(|(known, _)| *known == leader).unwrap_or_else(|| {
+        let source = before.filter(|(known, _)| *known == leader);
+        self.follow_on(
+            shard,
+            key,
+            source.unwrap_or_else(|| (leader, shard.fetch_purpose(&key))),
+            epoch,
+        );
+    }
+
+    fn follow_on(&self, shard: &Rc<Shard>, key: TopicIdPartition, source: Source, epoch: LeaderEpoch) {
+        if self.source_of.borrow().get(&key) != Some(&source) {
             self.unfollow(&key);
-            let source = (leader, shard.fetch_purpose(&key));
             self.source_of.borrow_mut().insert(key, source);
-            source
-        });
+        }
         let fetcher = {
             let mut by_source = self.by_source.borrow_mut();
             let fetcher = by_source.entry(source).or_insert_with(|| {
@@ -86,18 +94,21 @@ impl Fetchers {
         }
     }
 
-    /// Passes the new replicas that have joined the ISR to the leader's main fetcher.
+    /// Passes replicas to the leader's other fetcher: those that have caught up or joined the ISR, and those that have fallen behind.
     ///
-    /// Call it between two fetches, just before the next one. That fetch removes them from its session before the leader reads the session
-    /// again. Otherwise an old position could replace a newer one of the main fetcher, and hold the high watermark back.
+    /// The fetcher for backlogs calls it only between two fetches. The next one removes them from its session before the leader reads the
+    /// session again. Otherwise an old position could replace a newer one of the main fetcher, and hold the high watermark back.
     pub(super) fn hand_over(&self, shard: &Rc<Shard>, fetcher: &Fetcher) {
+        let other = match fetcher.purpose {
+            Purpose::CatchUp => Purpose::Replication,
+            Purpose::Replication | Purpose::Repair => Purpose::CatchUp,
+        };
         let leaving = fetcher.leaving.borrow().clone();
         for key in leaving {
             let state = |entry: &Entry| (entry.follower.state(), entry.follower.leader_epoch());
             let state = fetcher.entries.borrow().get(&key).map(state);
             if let Some((FollowerState::Fetching, epoch)) = state {
-                self.unfollow(&key);
-                self.follow(shard, key, fetcher.leader, epoch);
+                self.follow_on(shard, key, (fetcher.leader, other), epoch);
             }
         }
     }
@@ -186,7 +197,7 @@ pub struct Fetcher {
     forgotten: RefCell<Vec<TopicIdPartition>>,
     paused: RefCell<Vec<TopicIdPartition>>,
     pub(super) turns: Turns,
-    pub(super) commits: Commits,
+    pub(super) undurable: Undurable,
     /// See [`Fetchers::hand_over`].
     leaving: RefCell<BTreeSet<TopicIdPartition>>,
     /// Number of partitions in the leader's fetch session.
@@ -213,8 +224,8 @@ struct Entry {
     follower: Follower,
     /// Differs between two entries of one partition.
     number: u64,
-    /// Epoch and position in the leader's fetch session; `None`: not in the session.
-    sent: Option<(LeaderEpoch, FetchPosition)>,
+    /// `None`: the partition is not in the leader's fetch session.
+    sent: Option<Announced>,
     is_changed: bool,
     /// The disk had no room for the last records of the leader.
     lacks_room: bool,
@@ -232,7 +243,7 @@ impl Fetcher {
             forgotten: RefCell::default(),
             paused: RefCell::default(),
             turns: Turns::default(),
-            commits: Commits::default(),
+            undurable: Undurable::default(),
             leaving: RefCell::default(),
             session_count: Cell::new(0),
             working: Cell::new(0),
@@ -267,6 +278,7 @@ impl Fetcher {
         let before = self.entries.borrow_mut().insert(key, entry);
         if before.is_some_and(|before| before.sent.is_some()) {
             self.session_count.set(self.session_count.get() - 1);
+            self.forgotten.borrow_mut().push(key);
         }
         follower_throttle::admit(shard, self, key);
         self.mark_changed(&key);
@@ -308,7 +320,12 @@ impl Fetcher {
         }
     }
 
-    /// No producer waits for a new replica before it is in the ISR.
+    /// The replica belongs to the leader's other fetcher: see [`Fetchers::hand_over`].
+    pub(super) fn note_leaving(&self, key: TopicIdPartition) {
+        self.leaving.borrow_mut().insert(key);
+    }
+
+    /// No producer waits for a replica with a backlog.
     pub(super) fn may_delay_producers(&self) -> bool {
         self.purpose != Purpose::CatchUp || !self.leaving.borrow().is_empty()
     }
@@ -320,10 +337,6 @@ impl Fetcher {
 
     pub(super) fn is_stopped(&self) -> bool {
         self.is_stopped.get()
-    }
-
-    pub(super) fn partition_count(&self) -> usize {
-        self.entries.borrow().len()
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -363,17 +376,17 @@ impl Fetcher {
         keys.iter().for_each(|key| self.mark_changed(key));
     }
 
-    /// The content of the next fetch: partitions that are new or have moved, and partitions to remove from
-    /// the session.
+    /// The content of the link's next fetch: partitions that are new or have moved, and partitions to remove from the session.
     pub(super) fn changes(
         &self,
         now: Instant,
         max_bytes: i32,
+        link: &LeaderLink,
     ) -> (Vec<ReplicaFetchPartition>, Vec<TopicIdPartition>) {
         let changed = std::mem::take(&mut *self.changed.borrow_mut());
         let mut forgotten = std::mem::take(&mut *self.forgotten.borrow_mut());
         let mut named = Vec::with_capacity(changed.len());
-        let has_turns = !self.turns.is_empty();
+        let (has_turns, fetch_number) = (!self.turns.is_empty(), link.fetch_count + 1);
         let mut entries = self.entries.borrow_mut();
         for key in changed {
             let Some(entry) = entries.get_mut(&key) else {
@@ -393,11 +406,16 @@ impl Fetcher {
                 }
                 continue;
             };
-            if entry.sent == Some((epoch, position)) {
-                continue;
-            }
-            if entry.sent.replace((epoch, position)).is_none() {
-                self.session_count.set(self.session_count.get() + 1);
+            match &mut entry.sent {
+                Some(sent) => match sent.update(&mut entry.follower, fetch_number, link.is_streaming()) {
+                    Announcement::Nothing => continue,
+                    Announcement::Report => {}
+                    Announcement::Restart => forgotten.push(key),
+                },
+                none => {
+                    *none = Some(Announced::new(&mut entry.follower, fetch_number));
+                    self.session_count.set(self.session_count.get() + 1);
+                }
             }
             let granted_bytes = has_turns.then(|| self.turns.granted_bytes(&key)).flatten();
             let max_bytes = granted_bytes.map_or(max_bytes, to_i32);
@@ -415,14 +433,16 @@ impl Fetcher {
                 },
             });
         }
-        // A partition that was removed and added again since the last fetch is in both lists. It must stay in
-        // the session.
+        // A partition that was removed and added again since the last fetch is in both lists. That restarts its stream. Otherwise it
+        // just stays in the session.
         named.sort_unstable_by_key(|partition| partition.partition);
-        forgotten.retain(|key| {
-            named
-                .binary_search_by_key(key, |partition| partition.partition)
-                .is_err()
-        });
+        if !link.is_streaming() {
+            forgotten.retain(|key| {
+                named
+                    .binary_search_by_key(key, |partition| partition.partition)
+                    .is_err()
+            });
+        }
         forgotten.sort_unstable();
         (named, forgotten)
     }
@@ -454,23 +474,17 @@ impl Fetcher {
         if due.is_empty() { earliest } else { Some(now) }
     }
 
-    /// Passes the follower's rules to `update`, if the response answers the position that they asked for last.
+    /// Passes the follower's rules to `update`, unless a response to the fetch of this number is outdated for them.
     pub(super) fn with_current<T>(
         &self,
         key: &TopicIdPartition,
+        fetch_number: u64,
         update: impl FnOnce(&mut Follower) -> T,
     ) -> Option<T> {
         let mut entries = self.entries.borrow_mut();
         let entry = entries.get_mut(key)?;
-        // The log start may have reached the disk since the fetch was sent. That does not outdate the response.
-        let (_, sent) = entry.sent?;
-        let position = FetchPosition {
-            log_start: sent.log_start,
-            ..entry.follower.position()
-        };
-        let asked = (entry.follower.leader_epoch(), position);
-        let is_fetching = entry.follower.state() == FollowerState::Fetching;
-        (is_fetching && entry.sent == Some(asked)).then(|| update(&mut entry.follower))
+        let is_current = entry.sent?.accepts(&entry.follower, fetch_number);
+        is_current.then(|| update(&mut entry.follower))
     }
 
     /// Records whether the disk had room for the partition's records. Returns whether that has changed.
@@ -507,10 +521,8 @@ impl Shard {
     fn fetch_purpose(&self, key: &TopicIdPartition) -> Purpose {
         let (image, own) = (self.image(), self.node.id);
         let partition = image.partition(key.topic_id, key.partition);
-        let is_added = partition.is_some_and(|partition| {
-            partition.adding_replicas.contains(&own) && !partition.isr.contains(&own)
-        });
-        match is_added || self.marks.is_copying(key, own) {
+        let is_out_of_sync = partition.is_some_and(|partition| !partition.isr.contains(&own));
+        match is_out_of_sync || self.marks.is_copying(key, own) {
             true => Purpose::CatchUp,
             false => Purpose::Replication,
         }

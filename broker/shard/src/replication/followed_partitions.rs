@@ -9,9 +9,10 @@ use std::collections::{HashMap, HashSet, VecDeque};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use engine::batch::BatchHeader;
 use engine::log::{Absent, ReadError, ReadFrom, ReaderId, RemotePart};
 use engine::planted::{self, Bug};
-use engine::replica::FollowerFetch;
+use engine::replica::{FollowerFetch, Sending};
 use node::throttles::Lane;
 use reactor::SendChunk;
 use types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, Timestamp, TopicIdPartition};
@@ -60,16 +61,34 @@ pub(super) fn doubting(max_bytes: i32) -> i32 {
 #[derive(Debug)]
 struct Followed {
     position: Position,
+    /// `None` unless the session is a stream.
+    stream: Option<Sending>,
     sent: Watermarks,
     /// Boxed, because most partitions are not tiered.
     sent_part: Option<Box<RemotePart>>,
     is_ready: bool,
     has_new_watermarks: bool,
-    /// The last response had more than watermarks.
+    /// The partition gets no response until a fetch has confirmed the last one: that had an error, or records outside of a stream.
     is_unconfirmed: bool,
 }
 
+/// A follower's position, and where the next response begins.
+#[derive(Clone, Copy)]
+struct Progress {
+    position: Position,
+    from: Offset,
+}
+
 impl Followed {
+    fn progress(&self) -> Progress {
+        Progress {
+            position: self.position,
+            from: self
+                .stream
+                .map_or(Offset(self.position.offset), |stream| stream.sent_to()),
+        }
+    }
+
     /// Whether the follower has yet to learn of this remote part.
     fn lacks(&self, tier: Option<RemoteTier>) -> bool {
         tier.is_some_and(|tier| self.sent_part.as_deref() != Some(&tier.part))
@@ -112,7 +131,7 @@ pub struct FollowedPartitions {
     turns: Turns,
     /// Partitions whose segment is being verified for this follower.
     verifying: RefCell<HashSet<TopicIdPartition>>,
-    /// Partitions in the last response that had more than watermarks.
+    /// Partitions in the last response that had more than watermarks. Empty in a stream.
     unconfirmed: RefCell<Vec<TopicIdPartition>>,
     is_closed: Cell<bool>,
     /// Send a new high watermark at once, because consumers may read from followers. Otherwise it waits for
@@ -120,6 +139,15 @@ pub struct FollowedPartitions {
     sends_watermarks_at_once: bool,
     /// The follower asks for records that are damaged in its log. Its positions acknowledge nothing.
     is_repair: bool,
+    is_stream: bool,
+}
+
+/// The properties of a fetch session that all shards need.
+#[derive(Clone, Copy)]
+pub struct SessionFacts {
+    pub id: i32,
+    pub broker_epoch: i64,
+    pub is_stream: bool,
 }
 
 /// The changes to the session that one fetch carries.
@@ -132,6 +160,7 @@ pub struct Changes {
 /// Whether a response may have watermarks only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WatermarkPolicy {
+    Never,
     WithRecords,
     Always,
 }
@@ -168,15 +197,15 @@ impl Followers {
         &self,
         shard: usize,
         name: &FetcherName,
-        session_id: i32,
-        broker_epoch: i64,
+        session: SessionFacts,
         signals: Arc<FollowerSignals>,
         sends_watermarks_at_once: bool,
     ) {
         let followed = Rc::new(FollowedPartitions {
-            session_id,
+            session_id: session.id,
             replica: BrokerId(name.replica),
-            broker_epoch: BrokerEpoch(broker_epoch),
+            broker_epoch: BrokerEpoch(session.broker_epoch),
+            is_stream: session.is_stream,
             shard,
             signals,
             followed: RefCell::default(),
@@ -250,9 +279,9 @@ impl FollowedPartitions {
     }
 
     fn attach(self: &Rc<FollowedPartitions>, key: &TopicIdPartition, partition: &Partition) {
-        let position = self.followed.borrow().get(key).map(|followed| followed.position);
-        if let Some(position) = position {
-            self.acknowledge(partition, &position);
+        let progress = self.followed.borrow().get(key).map(Followed::progress);
+        if let Some(progress) = progress {
+            self.acknowledge(partition, &progress);
             self.records_available(key);
             if partition.remote_tier().is_some() {
                 self.watermarks_changed(key);
@@ -262,7 +291,8 @@ impl FollowedPartitions {
 
     /// Records the follower's position, if it fetches with the epoch in which this broker leads. Returns
     /// whether it does.
-    fn acknowledge(self: &Rc<FollowedPartitions>, partition: &Partition, position: &Position) -> bool {
+    fn acknowledge(self: &Rc<FollowedPartitions>, partition: &Partition, progress: &Progress) -> bool {
+        let position = &progress.position;
         let is_follower = partition.leads()
             && (partition.leader_epoch() == position.leader_epoch || planted::is(Bug::OldEpochFetchAccepted))
             && partition.accepts_fetch_of(self.replica, self.broker_epoch);
@@ -282,22 +312,15 @@ impl FollowedPartitions {
             broker_epoch: self.broker_epoch,
             offset,
             log_start: Offset(position.log_start),
+            sent_to: progress.from,
         });
         true
     }
 
-    /// Applies the changes of a fetch, then collects data for the response.
-    pub fn fetch(
-        self: &Rc<FollowedPartitions>,
-        shard: &Rc<Shard>,
-        changes: Changes,
-        max_bytes: u32,
-    ) -> Answers {
+    /// Applies the changes of a fetch.
+    pub fn apply(self: &Rc<FollowedPartitions>, shard: &Rc<Shard>, changes: Changes) {
         let unconfirmed = std::mem::take(&mut *self.unconfirmed.borrow_mut());
-        for key in &changes.forgotten {
-            self.followed.borrow_mut().remove(key);
-            self.turns.end(key);
-        }
+        self.forget(&changes.forgotten);
         for (key, position) in changes.named {
             self.update_position(shard, key, position);
         }
@@ -313,7 +336,21 @@ impl FollowedPartitions {
                 self.records_available(&key);
             }
         }
-        self.collect(shard, max_bytes, WatermarkPolicy::WithRecords)
+    }
+
+    fn forget(&self, keys: &[TopicIdPartition]) {
+        let (mut followed, mut was_queued) = (self.followed.borrow_mut(), false);
+        for key in keys {
+            was_queued |= followed
+                .remove(key)
+                .is_some_and(|entry| entry.is_ready || entry.has_new_watermarks);
+            self.turns.end(key);
+        }
+        if was_queued {
+            for queue in [&self.ready, &self.new_watermarks] {
+                queue.borrow_mut().retain(|key| followed.contains_key(key));
+            }
+        }
     }
 
     fn update_position(
@@ -324,10 +361,11 @@ impl FollowedPartitions {
     ) {
         tracing::trace!(replica = %self.replica, broker_epoch = ?self.broker_epoch, topic_id = %key.topic_id,
             partition = key.partition.0, ?position, "follower's position");
-        {
+        let progress = {
             let mut followed = self.followed.borrow_mut();
             let entry = followed.entry(key).or_insert(Followed {
                 position,
+                stream: self.is_stream.then(|| Sending::new(Offset(position.offset))),
                 sent: Watermarks {
                     high_watermark: -1,
                     log_start: -1,
@@ -338,18 +376,22 @@ impl FollowedPartitions {
                 is_unconfirmed: false,
             });
             entry.position = position;
-            entry.is_unconfirmed = false;
-        }
+            match &mut entry.stream {
+                Some(stream) => stream.handle_report(Offset(position.offset)),
+                None => entry.is_unconfirmed = false,
+            }
+            entry.progress()
+        };
         if position.max_bytes < 0 {
             self.verify(shard, key, Offset(position.offset));
         }
         match shard.partitions.opened(&key) {
             Some(partition) => {
-                if !self.acknowledge(&partition, &position) || self.has_data(&partition, &position) {
+                if !self.acknowledge(&partition, &progress) || self.has_data(&partition, &progress) {
                     self.records_available(&key);
                 } else {
                     // No read follows, so the cache would keep the last records for this follower.
-                    let offset = Offset(position.offset);
+                    let offset = progress.from;
                     partition
                         .log
                         .note_read(&ReaderId::transient(&self.presence), offset..offset);
@@ -384,32 +426,32 @@ impl FollowedPartitions {
         .detach();
     }
 
-    fn has_data(&self, partition: &Partition, position: &Position) -> bool {
-        let is_behind = Offset(position.offset) != partition.log.end_offset()
-            || position.log_start < partition.log.start_offset().0;
+    fn has_data(&self, partition: &Partition, Progress { position, from }: &Progress) -> bool {
+        let is_behind =
+            *from != partition.log.end_offset() || position.log_start < partition.log.start_offset().0;
         is_behind || diverging(partition, position) != Ok(None)
     }
 
-    /// Reads the ready partitions, and adds new watermarks.
+    /// Reads the ready partitions, and adds new watermarks. Without `max_bytes`, the partitions stay ready.
     pub fn collect(
         self: &Rc<FollowedPartitions>,
         shard: &Rc<Shard>,
-        max_bytes: u32,
+        max_bytes: Option<u32>,
         watermarks: WatermarkPolicy,
     ) -> Answers {
         self.signals.ready.clear(self.shard);
         let mut answers = Vec::new();
-        let mut left = max_bytes;
-        let mut rounds = self.ready.borrow().len();
+        let mut left = max_bytes.unwrap_or(0);
+        let mut rounds = max_bytes.map_or(0, |_| self.ready.borrow().len());
         while rounds > 0 && (left > 0 || answers.is_empty()) {
             rounds -= 1;
             let Some(key) = self.ready.borrow_mut().pop_front() else {
                 break;
             };
-            let Some(position) = self.take_ready(&key) else {
+            let Some(progress) = self.take_ready(&key) else {
                 continue;
             };
-            match self.read(shard, &key, &position, left) {
+            match self.read(shard, &key, &progress, left) {
                 ReadResult::Nothing => {}
                 ReadResult::AwaitMetadata => {
                     self.awaiting_metadata.borrow_mut().insert(key);
@@ -427,10 +469,18 @@ impl FollowedPartitions {
                 }
             }
         }
-        if !self.ready.borrow().is_empty() {
+        let keeps_urgent_watermarks = watermarks == WatermarkPolicy::Never
+            && self.sends_watermarks_at_once
+            && !self.new_watermarks.borrow().is_empty();
+        if keeps_urgent_watermarks || !self.ready.borrow().is_empty() {
             self.wake_fetch();
         }
-        if watermarks == WatermarkPolicy::Always || self.sends_watermarks_at_once || !answers.is_empty() {
+        let sends_watermarks = match watermarks {
+            WatermarkPolicy::Never => false,
+            WatermarkPolicy::WithRecords => self.sends_watermarks_at_once || !answers.is_empty(),
+            WatermarkPolicy::Always => true,
+        };
+        if sends_watermarks {
             self.add_watermarks(shard, &mut answers);
             if !self.new_watermarks.borrow().is_empty() {
                 self.announce_watermarks();
@@ -453,11 +503,7 @@ impl FollowedPartitions {
     }
 
     fn must_wait(&self, shard: &Shard, key: &TopicIdPartition) -> bool {
-        let from = self
-            .followed
-            .borrow()
-            .get(key)
-            .map(|entry| Offset(entry.position.offset));
+        let from = self.followed.borrow().get(key).map(|entry| entry.progress().from);
         let (Some(partition), Some(from)) = (shard.partitions.opened(key), from) else {
             return false;
         };
@@ -475,22 +521,43 @@ impl FollowedPartitions {
         .detach();
     }
 
-    fn take_ready(&self, key: &TopicIdPartition) -> Option<Position> {
+    fn take_ready(&self, key: &TopicIdPartition) -> Option<Progress> {
         let mut followed = self.followed.borrow_mut();
         let entry = followed.get_mut(key)?;
         entry.is_ready = false;
-        // The follower has not confirmed the last data yet. Do not send it again.
-        (!entry.is_unconfirmed).then_some(entry.position)
+        // In both cases, the follower's next position makes the partition ready again.
+        let is_full = |stream: Sending| !stream.has_room(entry.position.max_bytes.unsigned_abs());
+        (!entry.is_unconfirmed && !entry.stream.is_some_and(is_full)).then(|| entry.progress())
     }
 
     fn record_sent(&self, key: &TopicIdPartition, read: &PartitionRead, tier: Option<RemoteTier>) {
         if let Some(entry) = self.followed.borrow_mut().get_mut(key) {
             entry.note_sent(read, tier);
-            let needs_confirmation = read.bytes > 0 || read.diverging.is_some() || !read.code.is_ok();
-            if needs_confirmation && !entry.is_unconfirmed {
+            let has_failed = read.diverging.is_some() || !read.code.is_ok();
+            if self.is_stream {
+                entry.is_unconfirmed = has_failed; // until the follower begins another stream
+            } else if (read.bytes > 0 || has_failed) && !entry.is_unconfirmed {
                 entry.is_unconfirmed = true;
                 self.unconfirmed.borrow_mut().push(*key);
             }
+        }
+    }
+
+    /// Moves a stream behind the records of a response. If the log has more, the next response gets them without a report.
+    fn advance_stream(&self, partition: &Partition, next_offset: Offset, bytes: u32) {
+        if !self.is_stream || bytes == 0 {
+            return;
+        }
+        let mut followed = self.followed.borrow_mut();
+        if let Some(stream) = followed
+            .get_mut(&partition.id)
+            .and_then(|entry| entry.stream.as_mut())
+        {
+            stream.handle_sent(next_offset, bytes);
+        }
+        drop(followed);
+        if next_offset < partition.log.end_offset() {
+            self.records_available(&partition.id);
         }
     }
 
@@ -528,7 +595,9 @@ impl FollowedPartitions {
     ) -> Option<(PartitionRead, Option<RemoteTier>)> {
         if let Some(partition) = shard.partitions.opened(key) {
             let leads = partition.leads() && partition.leader_epoch() == position.leader_epoch;
-            return leads.then(|| (watermarks(&partition), partition.remote_tier()));
+            // Below our high watermark, a diverged log has other records.
+            let applies = leads && diverging(&partition, position) == Ok(None);
+            return applies.then(|| (watermarks(&partition), partition.remote_tier()));
         }
         let part = shard.partitions.known_remote_part(key)?;
         let (high_watermark, _) = shard.led_closed_end(key)?;
@@ -548,9 +617,10 @@ impl FollowedPartitions {
         self: &Rc<FollowedPartitions>,
         shard: &Rc<Shard>,
         key: &TopicIdPartition,
-        position: &Position,
+        progress: &Progress,
         left: u32,
     ) -> ReadResult {
+        let (position, from) = (&progress.position, progress.from);
         let opened = shard.partitions.opened(key);
         let former = match opened.as_ref().is_some_and(|partition| partition.leads()) {
             true => None,
@@ -578,14 +648,16 @@ impl FollowedPartitions {
         }
         // Wait until both brokers have the same metadata. Then either the follower fetches with a new epoch,
         // or our role changes.
-        if tail_end.is_none() && !self.acknowledge(&partition, position) {
+        if tail_end.is_none() && !self.acknowledge(&partition, progress) {
             return ReadResult::AwaitMetadata;
         }
         let mut read = watermarks(&partition);
-        let from = Offset(position.offset);
         match diverging(&partition, position) {
             // A former leader may have lost records since, and must not make anybody truncate.
-            found if tail_end.is_some() && (found != Ok(None) || !has_offset(&partition, from)) => {
+            found
+                if tail_end.is_some()
+                    && (found != Ok(None) || !has_offset(&partition, Offset(position.offset))) =>
+            {
                 return ReadResult::Found(PartitionRead::refused(ErrorCode::FencedLeaderEpoch));
             }
             Ok(None) => {}
@@ -629,6 +701,9 @@ impl FollowedPartitions {
             && let Some(batch) = shard.replication.damaged.filler(&partition, from)
         {
             read.bytes = batch.len() as u32; // a header, and at most a marker
+            if let Some(header) = BatchHeader::peek(&batch) {
+                self.advance_stream(&partition, header.next_offset(), read.bytes);
+            }
             read.records = vec![SendChunk::Bytes(batch)];
             read.purge = purge;
             return ReadResult::Found(read);
@@ -644,6 +719,7 @@ impl FollowedPartitions {
                 if let Some(throttled) = &throttled {
                     read.growth_bytes = throttled.charge(&self.turns, slice.bytes);
                 }
+                self.advance_stream(&partition, slice.next_offset, slice.bytes);
                 read.purge = purge;
                 read.records = slice.pieces;
                 read.bytes = slice.bytes;

@@ -17,7 +17,7 @@ pub(super) struct ResponseSize {
     pub(super) growth_bytes: u32,
 }
 
-/// Call it after the records are on disk, or their commit is late. `high_watermark` is that of the response.
+/// Call it after the records are on disk. `high_watermark` is that of the response.
 #[inline]
 pub(super) fn charge(
     shard: &Rc<Shard>,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use net::fetch::{
     REPLICA_FETCH_VERSION, ReplicaFetch, ReplicaFetchPartition, ReplicaFetchResponse,
-    ReplicaFetchedPartition, to_i32,
+    ReplicaFetchedPartition, StreamPart, to_i32,
 };
 use net::header::RequestHeader;
 use net::shape::ShapeError;
@@ -51,9 +51,9 @@ pub(super) const REPAIR_SUFFIX: &str = "-repair";
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Purpose {
+    /// A stream for the replicas that producers wait for.
     Replication,
-    /// Replication for new replicas, until they join the ISR. A connection has one fetch at a time. So on a shared one, producers would
-    /// wait while each piece of a backlog is read, sent and fsynced.
+    /// Replication for replicas with a backlog. On a shared connection, producers would wait while each piece of it is read and sent.
     CatchUp,
     /// The fetches acknowledge nothing: they ask for records inside the follower's log.
     Repair,
@@ -65,9 +65,12 @@ pub(super) struct LeaderLink {
     pub(super) registration: BrokerEpoch,
     header: RequestHeader,
     pub(super) fetch: ReplicaFetch,
-    /// Correlation id of the fetch in flight.
-    pub(super) in_flight: Option<i32>,
-    pub(super) sent: Instant,
+    /// The number of the last fetch. Its low bits are the correlation id.
+    pub(super) fetch_count: u64,
+    /// The number of the fetch that the last response has named.
+    pub(super) answered: u64,
+    /// Since when the next response is expected. `None`: no fetch is in flight.
+    pub(super) waiting_since: Option<Instant>,
 }
 
 impl LeaderLink {
@@ -116,19 +119,28 @@ impl LeaderLink {
                 max_bytes: to_i32(rules.fetch_response_max_bytes),
                 session_id: 0,
                 session_epoch: 0,
+                stream_limit: (purpose == Purpose::Replication).then_some(0),
             },
-            in_flight: None,
-            sent: reactor::now(),
+            fetch_count: 0,
+            answered: 0,
+            waiting_since: None,
         })
     }
 
     /// Sends an empty fetch, which the leader answers at once. So the session has its id before a fetch names
-    /// partitions.
+    /// partitions. Earlier releases ignore the request for a stream.
     pub(super) async fn open_session(&mut self) -> Result<(), FetchError> {
         let wait = std::mem::take(&mut self.fetch.max_wait_ms);
         let answer = self.ask(&[], OPEN_TIMEOUT).await;
         self.fetch.max_wait_ms = wait;
-        answer.map(drop)
+        if answer?.stream_part.is_none() {
+            self.fetch.stream_limit = None;
+        }
+        Ok(())
+    }
+
+    pub(super) fn is_streaming(&self) -> bool {
+        self.fetch.stream_limit.is_some()
     }
 
     /// Fetches one partition in a new session. `None` if the leader had nothing to say about it within the fetch's wait.
@@ -154,7 +166,7 @@ impl LeaderLink {
         let exchange = async {
             self.send(named, &[]).await?;
             let frame = self.link.receive().await?;
-            self.accept(self.header.correlation_id, frame)
+            self.accept(frame)
         };
         reactor::timeout(timeout, exchange)
             .await
@@ -166,12 +178,11 @@ impl LeaderLink {
         named: &[ReplicaFetchPartition],
         forgotten: &[TopicIdPartition],
     ) -> Result<(), FetchError> {
-        self.header.correlation_id = self.header.correlation_id.wrapping_add(1) & i32::MAX;
-        let id = self.header.correlation_id;
+        self.fetch_count += 1;
+        self.header.correlation_id = self.fetch_count as i32 & i32::MAX;
         let frame = self.fetch.to_frame(&self.header, named, forgotten);
         self.link.send(frame).await?;
-        self.in_flight = Some(id);
-        self.sent = reactor::now();
+        self.waiting_since.get_or_insert_with(reactor::now);
         self.fetch.session_epoch = match self.fetch.session_epoch {
             i32::MAX => 1,
             epoch => epoch + 1,
@@ -179,20 +190,21 @@ impl LeaderLink {
         Ok(())
     }
 
-    /// Parses the response to the fetch in flight.
-    pub(super) fn accept(
-        &mut self,
-        expected: i32,
-        frame: BytesMut,
-    ) -> Result<ReplicaFetchResponse, FetchError> {
+    /// Parses a response. In a stream, it may name any fetch from that of the last response on.
+    pub(super) fn accept(&mut self, frame: BytesMut) -> Result<ReplicaFetchResponse, FetchError> {
         let answer = ReplicaFetchResponse::parse(frame)?;
-        if answer.correlation_id != expected {
-            return Err(FetchError::OutOfOrder {
-                expected,
-                found: answer.correlation_id,
-            });
+        let (expected, found) = (self.header.correlation_id, answer.correlation_id);
+        let age = u64::from((expected.wrapping_sub(found) & i32::MAX).unsigned_abs());
+        let age_max = match self.is_streaming() {
+            true => self.fetch_count - self.answered,
+            false => 0,
+        };
+        if age > age_max {
+            return Err(FetchError::OutOfOrder { expected, found });
         }
-        self.in_flight = None;
+        self.answered = self.fetch_count - age;
+        let is_continued = age > 0 || answer.stream_part == Some(StreamPart::Continued);
+        self.waiting_since = is_continued.then(reactor::now);
         if !answer.error.is_ok() {
             return Err(FetchError::Refused(answer.error));
         }

@@ -1,4 +1,4 @@
-//! A follower's connection to a leader: fetches out, answers in, one after the other.
+//! A follower's connection to a leader: fetches out, responses in.
 
 use std::io;
 use std::time::Duration;

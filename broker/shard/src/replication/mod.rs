@@ -7,11 +7,10 @@
 //!                    v                                        +---- signal <-------+                      v
 //!           append_as_follower, commit                                              acknowledgements, isr_changes
 //! ```
-//! A follower's fetch offset is the end of its log on disk, so each fetch acknowledges the response before
-//! it. An idle partition costs one map entry on each side, and no work per fetch.
+//! A follower's fetch offset is the end of its log on disk, so each fetch acknowledges earlier responses. Replicas in sync get a stream of
+//! responses, and all others one for each fetch. An idle partition costs one map entry on each side, and no work per fetch.
 
 mod bootstrap;
-mod commit_times;
 mod commits;
 pub mod damage;
 mod damage_repair;
@@ -34,6 +33,7 @@ pub mod mirror;
 mod recoveries;
 mod refetch;
 mod repair;
+mod responses;
 mod role_changes;
 mod room;
 mod saved_records;

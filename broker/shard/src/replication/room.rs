@@ -21,7 +21,7 @@ const AMPLE_BYTES: u64 = 1 << 30;
 /// Less than the reserve of a shard.
 const STEP_BYTES: u64 = 1 << 20;
 /// How often a commit that has not ended checks whether its disk is full.
-const FULL_CHECK_EVERY: Duration = Duration::from_millis(200);
+pub(super) const FULL_CHECK_EVERY: Duration = Duration::from_millis(200);
 
 /// For each directory, the bytes that a shard has claimed and not used yet.
 #[derive(Default)]

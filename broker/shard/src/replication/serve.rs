@@ -1,18 +1,25 @@
 //! Fetch requests of followers, on the leader's side.
+//!
+//! An ordinary fetch gets one response. In a stream, a fetch gets a response whenever there is something to send. It ends when the next
+//! one arrives, or with a last response after its `max.wait.ms`.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::{Either, select};
 use kafka_protocol::protocol::StrBytes;
-use net::connection::Reply;
-use net::fetch::{EpochEndOffset, FetchPartitionResponse, FetchRequest, FetchResponse, FetchTopicResponse};
+use net::connection::{ConnectionContext, Outlet, Reply};
+use net::fetch::{
+    EpochEndOffset, FetchPartitionResponse, FetchRequest, FetchResponse, FetchTopicResponse, StreamPart,
+};
 use reactor::join_all;
 use types::{BrokerId, ErrorCode, PartitionId, TopicIdPartition};
 
-use super::followed_partitions::{Answers, Changes, FetcherName, Position, WatermarkPolicy};
-use super::session::Session;
+use super::followed_partitions::{Answers, Changes, FetcherName, Position, SessionFacts, WatermarkPolicy};
+use super::session::{Session, Stream};
 use crate::shard::{Shard, ShardId};
 
 /// Earlier versions name partitions by topic name instead of topic id.
@@ -20,21 +27,21 @@ const VERSION_MIN: i16 = 13;
 const NEW_SESSION: i32 = 0;
 /// Every shard keeps a follower's client id, also after its connection has ended. Those of brokers have about 40 bytes.
 const CLIENT_ID_BYTES_MAX: usize = 255;
+/// A fetch fails if its follower has read nothing for this time after its wait. The connection's idle timeout then applies again.
+const CONGESTION_MAX: Duration = Duration::from_secs(30);
 
 /// Header fields of the fetch.
 pub struct FollowerCall {
     pub version: i16,
     pub correlation_id: i32,
     pub client_id: StrBytes,
+    pub connection: Rc<ConnectionContext>,
 }
 
 /// Answers a follower when there is data for it, or at the latest after the fetch's `max.wait.ms`.
 pub async fn answer(shard: Rc<Shard>, call: FollowerCall, request: FetchRequest) -> Reply {
-    let response = match fetch(&shard, &call, request).await {
-        Ok(response) => response,
-        Err(error) => empty(error, 0),
-    };
-    Reply::Frame(response.into_pieces(call.version, call.correlation_id))
+    let refuse = |error| Reply::Frame(empty(error, 0).into_pieces(call.version, call.correlation_id));
+    fetch(&shard, &call, request).await.unwrap_or_else(refuse)
 }
 
 fn empty(error: ErrorCode, session_id: i32) -> FetchResponse {
@@ -47,11 +54,7 @@ fn empty(error: ErrorCode, session_id: i32) -> FetchResponse {
     }
 }
 
-async fn fetch(
-    shard: &Rc<Shard>,
-    call: &FollowerCall,
-    request: FetchRequest,
-) -> Result<FetchResponse, ErrorCode> {
+async fn fetch(shard: &Rc<Shard>, call: &FollowerCall, request: FetchRequest) -> Result<Reply, ErrorCode> {
     if call.version < VERSION_MIN {
         return Err(ErrorCode::UnsupportedVersion);
     }
@@ -59,45 +62,40 @@ async fn fetch(
         replica: request.replica_id,
         client: call.client_id.to_string(),
     };
-    let now = reactor::now();
-    let epoch = request.session_epoch;
-    let session = if epoch == NEW_SESSION {
-        begin(shard, name, request.replica_epoch).await?
+    let session = if request.session_epoch == NEW_SESSION {
+        begin(shard, name, &request).await?
     } else {
-        shard
-            .replication
-            .sessions
-            .resume(now, &name, request.session_id, epoch)?
+        let sessions = &shard.replication.sessions;
+        sessions.resume(reactor::now(), &name, request.session_id, request.session_epoch)?
     };
-    let max_bytes = u32::try_from(request.max_bytes).unwrap_or(0);
-    let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
-    let mut deadline = now + max_wait;
-    let ask = Ask {
+    let fetch = Fetch {
         shard,
         session: &session,
-        max_bytes,
+        call,
+        epoch: request.session_epoch,
+        max_bytes: u32::try_from(request.max_bytes).unwrap_or(0),
+        max_wait: Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0)),
     };
-    let mut answers = ask.all(split(shard, &request), Stage::Arrived).await?;
-    while answers.is_empty() {
-        let now = reactor::now();
-        deadline = deadline.min(now + session.wait_max(now, max_wait));
-        let left = deadline.saturating_since(now);
-        let may_wait = !left.is_zero() && !session.is_superseded(epoch);
-        if !may_wait
-            || reactor::timeout(left, session.signals.ready.wait())
-                .await
-                .is_err()
-        {
-            answers = ask.all(Parts::new(), Stage::TimedOut).await?;
-            break;
-        }
-        answers = ask.all(Parts::new(), Stage::Woken).await?;
+    let parts = split(shard, &request);
+    let Some(stream) = &session.stream else {
+        let response = respond(session.id, fetch.await_answers(parts).await?);
+        return Ok(Reply::Frame(
+            response.into_pieces(call.version, call.correlation_id),
+        ));
+    };
+    let limit = request.stream_limit.ok_or(ErrorCode::InvalidRequest)?;
+    if let Some(outlet) = call.connection.outlet.get() {
+        fetch.stream(parts, stream, limit, outlet).await?;
     }
-    Ok(respond(session.id, answers))
+    Ok(Reply::None)
 }
 
 /// Begins a session. On every shard it replaces this fetcher's previous one.
-async fn begin(shard: &Rc<Shard>, name: FetcherName, broker_epoch: i64) -> Result<Rc<Session>, ErrorCode> {
+async fn begin(
+    shard: &Rc<Shard>,
+    name: FetcherName,
+    request: &FetchRequest,
+) -> Result<Rc<Session>, ErrorCode> {
     if shard.image().broker(BrokerId(name.replica)).is_none() {
         return Err(ErrorCode::BrokerIdNotRegistered); // an unknown broker, or one that is about to register
     }
@@ -106,13 +104,19 @@ async fn begin(shard: &Rc<Shard>, name: FetcherName, broker_epoch: i64) -> Resul
     }
     let sessions = &shard.replication.sessions;
     let own_shard = (shard.id().0, shard.router.shard_count());
-    let session = sessions.begin(reactor::now(), name, reactor::random_u64(), own_shard);
-    let (name, id, signals) = (session.name.clone(), session.id, session.signals.clone());
+    let stream = request.stream_limit.map(|_| Stream::default());
+    let session = sessions.begin(reactor::now(), name, reactor::random_u64(), own_shard, stream);
+    let (name, signals) = (session.name.clone(), session.signals.clone());
+    let facts = SessionFacts {
+        id: session.id,
+        broker_epoch: request.replica_epoch,
+        is_stream: session.stream.is_some(),
+    };
     let begun = shard.everywhere(move |shard: Rc<Shard>| async move {
         let own = shard.id().0;
         let sends_watermarks_at_once = shard.node.config.replication.is_rack_aware;
         let followers = &shard.replication.followers;
-        followers.begin(own, &name, id, broker_epoch, signals, sends_watermarks_at_once);
+        followers.begin(own, &name, facts, signals, sends_watermarks_at_once);
     });
     begun.await.map_err(|_| ErrorCode::UnknownServerError)?;
     Ok(session)
@@ -127,6 +131,14 @@ enum Stage {
     Arrived,
     Woken,
     TimedOut,
+}
+
+/// What the next response may have.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Room {
+    Nothing,
+    Watermarks,
+    Records(u32),
 }
 
 /// Splits the request by the shard that owns the partitions.
@@ -158,39 +170,133 @@ fn split(shard: &Shard, request: &FetchRequest) -> Parts {
     parts
 }
 
-struct Ask<'a> {
+/// One fetch of a session.
+struct Fetch<'a> {
     shard: &'a Rc<Shard>,
-    session: &'a Rc<Session>,
+    session: &'a Session,
+    call: &'a FollowerCall,
+    epoch: i32,
     max_bytes: u32,
+    max_wait: Duration,
 }
 
-impl Ask<'_> {
-    /// Sends each shard its part, and collects their answers. A shard without a part is asked only if it has news.
-    async fn all(&self, mut parts: Parts, stage: Stage) -> Result<Answers, ErrorCode> {
-        let mut add = |index| _ = parts.entry(index).or_default();
-        self.session.signals.ready.take(1, &mut add);
-        if stage == Stage::TimedOut {
-            self.session.signals.watermarks.take(0, add);
+impl Fetch<'_> {
+    /// Waits for the content of the only response.
+    async fn await_answers(&self, parts: Parts) -> Result<Answers, ErrorCode> {
+        let (session, max_bytes) = (self.session, Room::Records(self.max_bytes));
+        let mut deadline = reactor::now() + self.max_wait;
+        let mut answers = self.ask_all(parts, Stage::Arrived, max_bytes).await?;
+        while answers.is_empty() {
+            let now = reactor::now();
+            deadline = deadline.min(now + session.wait_max(now, self.max_wait));
+            let left = deadline.saturating_since(now);
+            let may_wait = !left.is_zero() && !session.is_superseded(self.epoch);
+            if !may_wait
+                || reactor::timeout(left, session.signals.ready.wait())
+                    .await
+                    .is_err()
+            {
+                return self.ask_all(Parts::new(), Stage::TimedOut, max_bytes).await;
+            }
+            answers = self.ask_all(Parts::new(), Stage::Woken, max_bytes).await?;
         }
-        let max_bytes = self.share_of(parts.len());
-        let asked = parts
-            .into_iter()
-            .map(|(index, changes)| self.ask(index, changes, max_bytes, stage));
-        join(join_all(asked).await)
+        Ok(answers)
     }
 
-    /// Each shard's share of the bytes in the response.
-    fn share_of(&self, shards: usize) -> u32 {
-        let shards = u32::try_from(shards.max(1)).unwrap_or(u32::MAX);
-        self.max_bytes.div_ceil(shards)
+    /// Sends responses until the fetch ends. One task applies the fetches and reads the records, so each response has seen all fetches
+    /// up to the one that it names.
+    async fn stream(
+        &self,
+        parts: Parts,
+        stream: &Stream,
+        limit: u64,
+        outlet: Rc<dyn Outlet>,
+    ) -> Result<(), ErrorCode> {
+        let own_deadline = reactor::now() + self.max_wait;
+        let deadline = stream
+            .response_due
+            .get()
+            .map_or(own_deadline, |due| due.min(own_deadline));
+        stream.response_due.set(Some(deadline));
+        let room = || match limit.saturating_sub(stream.sent_bytes.get()) {
+            _ if outlet.is_congested() => Room::Nothing,
+            0 => Room::Watermarks,
+            bytes => Room::Records(bytes.min(self.max_bytes.into()) as u32),
+        };
+        let (mut parts, mut stage, mut timer) = (parts, Stage::Arrived, pin!(reactor::sleep_until(deadline)));
+        loop {
+            let answers = self.ask_all(std::mem::take(&mut parts), stage, room()).await?;
+            let part = match stage {
+                Stage::TimedOut => StreamPart::Last,
+                Stage::Arrived | Stage::Woken => StreamPart::Continued,
+            };
+            if part == StreamPart::Last || !answers.is_empty() {
+                let bytes: u64 = answers.iter().map(|(_, read, _)| u64::from(read.bytes)).sum();
+                stream.sent_bytes.set(stream.sent_bytes.get() + bytes);
+                let next_due = (part == StreamPart::Continued).then(|| reactor::now() + self.max_wait);
+                stream.response_due.set(next_due);
+                let (response, call) = (respond(self.session.id, answers), self.call);
+                let frame = response.into_stream_pieces(call.version, call.correlation_id, Some(part));
+                outlet.clone().push(frame);
+            }
+            if part == StreamPart::Last {
+                return Ok(());
+            }
+            stage = loop {
+                let changed = outlet.changed().notified();
+                // A follower that reads nothing must not get a last response for each fetch.
+                let is_due = !outlet.is_congested() && reactor::now() >= deadline;
+                if is_due {
+                    break Stage::TimedOut;
+                } else if outlet.has_next_request() {
+                    return Ok(());
+                } else if outlet.is_congested() {
+                    let read = reactor::timeout_at(deadline + CONGESTION_MAX, changed).await;
+                    read.map_err(|_| ErrorCode::RequestTimedOut)?;
+                } else if room() == Room::Watermarks {
+                    select(changed, timer.as_mut()).await;
+                } else if let Either::Left(_) = select(
+                    pin!(self.session.signals.ready.wait()),
+                    select(changed, timer.as_mut()),
+                )
+                .await
+                {
+                    break Stage::Woken;
+                }
+            };
+        }
+    }
+
+    /// Sends each shard its part, and collects their answers. A shard without a part is asked only if it has news.
+    async fn ask_all(&self, mut parts: Parts, stage: Stage, room: Room) -> Result<Answers, ErrorCode> {
+        let mut add = |index| _ = parts.entry(index).or_default();
+        self.session.signals.ready.take(1, &mut add);
+        let mut policy = WatermarkPolicy::WithRecords;
+        if room == Room::Nothing {
+            policy = WatermarkPolicy::Never;
+        } else if self.session.take_due_watermarks(reactor::now(), self.max_wait) || stage == Stage::TimedOut
+        {
+            self.session.signals.watermarks.take(0, add);
+            policy = WatermarkPolicy::Always;
+        }
+        let shard_count = u32::try_from(parts.len().max(1)).unwrap_or(u32::MAX);
+        let share = match room {
+            Room::Records(bytes) => Some(bytes.div_ceil(shard_count)),
+            Room::Nothing | Room::Watermarks => None,
+        };
+        let asked = parts.into_iter().map(|(index, changes)| {
+            let changes = (stage == Stage::Arrived).then_some(changes);
+            self.ask(index, changes, share, policy)
+        });
+        join(join_all(asked).await)
     }
 
     fn ask(
         &self,
         index: usize,
-        changes: Changes,
-        max_bytes: u32,
-        stage: Stage,
+        changes: Option<Changes>,
+        max_bytes: Option<u32>,
+        policy: WatermarkPolicy,
     ) -> impl Future<Output = Result<Answers, ErrorCode>> + use<> {
         let (name, id): (Arc<FetcherName>, i32) = (self.session.name.clone(), self.session.id);
         let asked = self.shard.on(ShardId(index), move |shard: Rc<Shard>| async move {
@@ -199,11 +305,10 @@ impl Ask<'_> {
                 .followers
                 .get(&name, id)
                 .ok_or(ErrorCode::FetchSessionIdNotFound)?;
-            Ok(match stage {
-                Stage::Arrived => followed.fetch(&shard, changes, max_bytes),
-                Stage::Woken => followed.collect(&shard, max_bytes, WatermarkPolicy::WithRecords),
-                Stage::TimedOut => followed.collect(&shard, max_bytes, WatermarkPolicy::Always),
-            })
+            if let Some(changes) = changes {
+                followed.apply(&shard, changes);
+            }
+            Ok(followed.collect(&shard, max_bytes, policy))
         });
         async move { asked.await.unwrap_or(Err(ErrorCode::UnknownServerError)) }
     }

@@ -25,6 +25,19 @@ pub struct Session {
     used: Cell<Instant>,
     /// When this broker last became leader of partitions that the follower should fetch.
     leadership_gained: Cell<Option<Instant>>,
+    /// When the next response collects the watermarks of all shards.
+    watermarks_due: Cell<Instant>,
+    /// `None`: each fetch gets one response.
+    pub stream: Option<Stream>,
+}
+
+/// What the fetches of a stream pass on to each other.
+#[derive(Default)]
+pub struct Stream {
+    /// The bytes of all records that the session has sent.
+    pub sent_bytes: Cell<u64>,
+    /// When the follower expects the next response at the latest. It would take a longer silence for a broken link.
+    pub response_due: Cell<Option<Instant>>,
 }
 
 /// Shortest wait of a fetch after new leaderships. A guess: brokers learn of one change within a few of
@@ -46,6 +59,15 @@ impl Session {
             }
             None => max_wait,
         }
+    }
+
+    /// True once in `max_wait`. A busy partition ends each fetch before its timeout, and the watermarks on other shards would wait for ever.
+    pub fn take_due_watermarks(&self, now: Instant, max_wait: Duration) -> bool {
+        let is_due = now >= self.watermarks_due.get();
+        if is_due {
+            self.watermarks_due.set(now + max_wait);
+        }
+        is_due
     }
 
     /// Whether a later fetch of the session has arrived. Then the earlier one must not wait any more.
@@ -83,6 +105,7 @@ impl FollowerSessions {
         name: FetcherName,
         random: u64,
         own_shard: (usize, usize),
+        stream: Option<Stream>,
     ) -> Rc<Session> {
         let mut sessions = self.sessions.borrow_mut();
         sessions.retain(|_, session| *session.name != name);
@@ -104,6 +127,8 @@ impl FollowerSessions {
             next_epoch: Cell::new(1),
             used: Cell::new(now),
             leadership_gained: Cell::new(leadership_gained),
+            watermarks_due: Cell::new(now),
+            stream,
         });
         sessions.insert(id, session.clone());
         session
@@ -165,7 +190,7 @@ mod tests {
     fn epochs_order_the_fetches_of_a_session() {
         let now = Instant::default();
         let sessions = FollowerSessions::default();
-        let first = sessions.begin(now, name(2), 7, (0, 1));
+        let first = sessions.begin(now, name(2), 7, (0, 1), None);
         assert_eq!(first.id, 7);
         let resumed = |epoch| sessions.resume(now, &name(2), 7, epoch).map(|session| session.id);
         assert_eq!(resumed(1), Ok(7));
@@ -174,7 +199,7 @@ mod tests {
         assert_eq!(resumed(2), Ok(7));
         assert!(first.is_superseded(1));
         assert!(sessions.resume(now, &name(3), 7, 3).is_err(), "another's session");
-        sessions.begin(now, name(2), 8, (0, 1));
+        sessions.begin(now, name(2), 8, (0, 1), None);
         assert_eq!(resumed(3), Err(ErrorCode::FetchSessionIdNotFound));
     }
 
@@ -186,8 +211,8 @@ mod tests {
         let max_wait = Duration::from_millis(500);
         let sessions = FollowerSessions::default();
         let (follower, other) = (
-            sessions.begin(start, name(2), 7, (0, 1)),
-            sessions.begin(start, name(3), 8, (0, 1)),
+            sessions.begin(start, name(2), 7, (0, 1), None),
+            sessions.begin(start, name(3), 8, (0, 1), None),
         );
         assert_eq!(follower.wait_max(start, max_wait), max_wait);
         sessions.leaderships_gained(start, &BTreeSet::from([2]));

@@ -96,6 +96,7 @@ fn request((session_id, session_epoch): (i32, i32), named: &[(i32, i64)], forgot
     });
     FetchRequest {
         cluster_id: None,
+        stream_limit: None,
         replica_id: -1,
         replica_epoch: -1,
         max_wait_ms: 0,

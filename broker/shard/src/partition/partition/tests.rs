@@ -124,6 +124,7 @@ fn fetched(replica: i32, offset: i64) -> FollowerFetch {
         broker_epoch: BrokerEpoch(i64::from(replica)),
         offset: Offset(offset),
         log_start: Offset(0),
+        sent_to: Offset(offset),
     }
 }
 
