@@ -19,6 +19,10 @@ use reactor::Instant;
 use crate::planted::{self, Bug};
 use types::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionEpoch};
 
+/// A follower that has copied its backlog still lacks what came meanwhile. It gets this time to reach the high watermark before producers
+/// wait for it. A guess: a few large fetches.
+const JOIN_UNAIDED_FOR: Duration = Duration::from_secs(1);
+
 /// The offsets of the leader's own log at the time of an event.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub struct LogEnds {
@@ -158,6 +162,9 @@ struct Follower {
     fetched: Option<FollowerFetch>,
     /// When the follower last had all records of our log.
     caught_up_at: Option<Instant>,
+    /// From when on the high watermark may wait for it outside the ISR. `None`: it has left the ISR or restarted, and has not caught up
+    /// since. `caught_up_at` then says nothing about its backlog.
+    awaited_from: Option<Instant>,
     /// Time of the follower's last fetch, and the end of our log at that time. `None` also if it has left the ISR since. In a stream, an
     /// earlier fetch stays here while the records up to its end are on their way.
     last_fetch: Option<(Instant, Offset)>,
@@ -170,12 +177,22 @@ impl Follower {
             added_at,
             fetched: None,
             caught_up_at: None,
+            awaited_from: Some(added_at),
             last_fetch: None,
         }
     }
 
     fn offset(&self) -> Offset {
         self.fetched.map_or(Offset::ZERO, |fetched| fetched.offset)
+    }
+
+    fn catch_up(&mut self, now: Instant, at: Instant) {
+        self.caught_up_at = self.caught_up_at.max(Some(at));
+        self.awaited_from.get_or_insert(now + JOIN_UNAIDED_FOR);
+    }
+
+    fn fall_behind(&mut self) {
+        (self.last_fetch, self.awaited_from) = (None, None);
     }
 
     fn is_caught_up(&self, now: Instant, end: Offset, lag_max: Duration) -> bool {
@@ -351,7 +368,13 @@ impl Leader {
                 .iter_mut()
                 .find(|follower| follower.broker.id == replica.id)
             {
-                Some(follower) => follower.broker = *replica,
+                Some(follower) => {
+                    // A stopping broker goes on fetching after it has left the ISR.
+                    if std::mem::replace(&mut follower.broker, *replica).broker_epoch != replica.broker_epoch
+                    {
+                        follower.fall_behind();
+                    }
+                }
                 None => self.followers.push(Follower::new(now, *replica)),
             }
         }
@@ -367,7 +390,7 @@ impl Leader {
         }
         for follower in &mut self.followers {
             if self.state.isr.contains(&follower.broker.id) && !state.isr.contains(&follower.broker.id) {
-                follower.last_fetch = None;
+                follower.fall_behind();
             }
         }
         self.state = state;
@@ -441,12 +464,12 @@ impl Leader {
             return;
         };
         if fetch.offset >= end {
-            follower.caught_up_at = Some(now);
+            follower.catch_up(now, now);
         } else if let Some((at, end_then)) = follower.last_fetch
             && fetch.offset >= end_then
         {
             // It now has all records that existed at its previous fetch, so it keeps up, however fast the log grows.
-            follower.caught_up_at = follower.caught_up_at.max(Some(at));
+            follower.catch_up(now, at);
         }
         // A busy stream always has further records in flight, so no report would reach the end at the one before it.
         let is_on_its_way =
@@ -572,6 +595,7 @@ impl Leader {
     fn is_joining(&self, now: Instant, follower: &Follower) -> bool {
         !planted::is(Bug::PendingMembersNotCounted)
             && self.is_welcome(follower)
+            && follower.awaited_from.is_some_and(|from| now >= from)
             && follower.is_caught_up(now, self.log.end, self.lag_max)
     }
 

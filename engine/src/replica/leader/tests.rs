@@ -379,6 +379,31 @@ fn a_follower_that_has_left_the_isr_must_fetch_again() {
     assert_eq!(actions(&mut leader), "alter 1 1@101 2@102\n");
 }
 
+/// Breaks in production: in a rolling restart, producers wait while each broker copies what it has missed.
+#[test]
+fn a_follower_that_returns_soon_counts_only_when_it_has_caught_up() {
+    let (mut leader, mut stopping) = (leader(&[1, 2]), state(1, &[1]));
+    (stopping.replicas[1].is_active, stopping.replicas[1].broker_epoch) = (false, Some(BrokerEpoch(7)));
+    leader.handle_state(at(1), ends(0, 0), stopping);
+    leader.handle_fetch(at(2), ends(0, 0), fetch(2, 0));
+    leader.handle_durable(at(3), ends(100, 100));
+    leader.handle_state(at(4_000), ends(100, 100), state(1, &[1]));
+    assert_eq!(actions(&mut leader), "hw 100\n");
+    leader.handle_fetch(at(5_000), ends(100, 100), fetch(2, 0));
+    leader.handle_durable(at(5_001), ends(110, 110));
+    assert_eq!(actions(&mut leader), "hw 110\n");
+    leader.handle_fetch(at(5_002), ends(110, 110), fetch(2, 100));
+    leader.handle_durable(at(5_003), ends(120, 120));
+    assert_eq!(actions(&mut leader), "hw 120\n");
+    leader.handle_fetch(at(6_002), ends(120, 120), fetch(2, 110));
+    leader.handle_durable(at(6_003), ends(130, 130));
+    assert_eq!(
+        actions(&mut leader),
+        "",
+        "it keeps up, and could otherwise never join"
+    );
+}
+
 /// Breaks in production: a slow disk outside the ISR sets the latency of producers.
 #[test]
 fn an_impaired_follower_counts_only_if_it_is_needed() {
