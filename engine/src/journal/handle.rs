@@ -250,7 +250,7 @@ impl Journal {
     pub(crate) fn writes_directly(&self, unwritten_bytes: u64) -> bool {
         let (config, load) = (self.config(), self.load().now());
         let is_much = unwritten_bytes >= config.direct_write_min_bytes;
-        let is_busy = load.is_behind(config) || load.reads_wait;
+        let is_busy = load.is_behind(config) || load.was_overloaded || load.reads_wait;
         (is_much || unwritten_bytes > 0 && is_busy) && !self.is_over_budget()
     }
 

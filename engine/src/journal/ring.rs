@@ -114,7 +114,7 @@ impl Ring {
         config.group_bytes_max = (config.group_bytes_max as u64).min(frame_bytes_max) as usize;
         Ok(Ring {
             frames: OwnCacheLine(Mutex::new(Frames::new(files, config.writes_in_flight_max.max(1)))),
-            load: OwnCacheLine(DiskLoad::new(file_system.device(), is_apart, config.shard_count)),
+            load: OwnCacheLine(DiskLoad::new(file_system.device(), is_apart, &config)),
             config,
             layout,
             frame_bytes_max,

@@ -11,10 +11,12 @@ use reactor::disk::Device;
 use reactor::sync::{ExpiringFlag, lock};
 use reactor::{Instant, now};
 
-use super::route::Load;
+use super::overload::Overload;
+use super::route::{Load, Overloaded};
 use super::route_trial::{Commit, CommitKind, RouteTrial, Verdict};
 use super::write_limit::TimedWrite;
 use super::write_slots::{STALLED_AFTER, WriteSlots};
+use crate::journal::JournalConfig;
 
 /// Beside consumers, small batches bypass the journal only if the disk writes and syncs all active logs in this time.
 const ROUND_BESIDE_READS_MAX: Duration = Duration::from_millis(125);
@@ -31,13 +33,15 @@ pub(crate) struct DiskLoad {
     /// The [`Verdict`] of the last trial.
     has_verdict: ExpiringFlag,
     verdict_below_bytes: AtomicU64,
+    was_overloaded: ExpiringFlag,
     device: Device,
     is_journal_apart: bool,
     /// Logs that the next checkpoint must sync.
     dirty_logs: AtomicUsize,
     shard_count: usize,
     slots: Mutex<WriteSlots>,
-    trial: Mutex<RouteTrial>,
+    overloaded: Overloaded,
+    history: Mutex<(RouteTrial, Overload)>,
 }
 
 /// A log's right to write and sync, or its place in the queue for it.
@@ -55,7 +59,8 @@ fn logs_beside_reads_max(slots: &WriteSlots) -> usize {
 }
 
 impl DiskLoad {
-    pub(crate) fn new(device: Device, is_journal_apart: bool, shard_count: usize) -> DiskLoad {
+    pub(crate) fn new(device: Device, is_journal_apart: bool, config: &JournalConfig) -> DiskLoad {
+        let shard_count = config.shard_count;
         let slots = WriteSlots::new(shard_count);
         DiskLoad {
             journal_bytes: AtomicU64::new(0),
@@ -69,7 +74,9 @@ impl DiskLoad {
             dirty_logs: AtomicUsize::new(0),
             shard_count,
             slots: Mutex::new(slots),
-            trial: Mutex::default(),
+            was_overloaded: ExpiringFlag::default(),
+            overloaded: Overloaded::of(config),
+            history: Mutex::default(),
         }
     }
 
@@ -80,6 +87,7 @@ impl DiskLoad {
             reads_wait: self.device.has_waiting_reads(),
             logs_beside_reads_max: self.logs_beside_reads_max.load(Relaxed),
             is_journal_apart: self.is_journal_apart,
+            was_overloaded: self.was_overloaded.is_set(),
             journal_below_bytes: match self.has_verdict.is_set() {
                 true => self.verdict_below_bytes.load(Relaxed),
                 false => 0,
@@ -93,7 +101,11 @@ impl DiskLoad {
     }
 
     fn note_commit(&self, kind: CommitKind, bytes: u64, began: Instant, now: Instant) {
-        let (mut trial, took) = (lock(&self.trial), now.saturating_since(began));
+        let is_overloaded = self.overloaded.applies(&self.now(), kind != CommitKind::Frame);
+        let ((trial, overload), took) = (&mut *lock(&self.history), now.saturating_since(began));
+        if let Some(until) = overload.note_commit(is_overloaded, now) {
+            self.was_overloaded.set_until(until);
+        }
         if let Some(Verdict { below_bytes, until }) = trial.note(Commit { bytes, took, kind }, now) {
             self.verdict_below_bytes.store(below_bytes, Relaxed);
             self.has_verdict.set_until(until);

@@ -33,6 +33,7 @@ mod mirrored;
 mod notes;
 pub mod offset_index;
 mod open;
+mod overload;
 mod pace;
 pub mod partition_metadata;
 pub(crate) mod producer_recovery;

@@ -92,6 +92,32 @@ pub(crate) struct Load {
     pub(crate) is_journal_apart: bool,
     /// A trial has shown that the journal serves smaller batches better, or is about to: see [`super::route_trial`].
     pub(crate) journal_below_bytes: u64,
+    /// See [`super::overload`].
+    pub(crate) was_overloaded: bool,
+}
+
+/// The load at which a disk should get each byte once: it is behind, and the logs gather enough for a write each.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Overloaded {
+    waiting_bytes_min: u64,
+    write_bytes_min: u64,
+}
+
+impl Overloaded {
+    pub(super) fn of(config: &JournalConfig) -> Overloaded {
+        Overloaded {
+            waiting_bytes_min: config.behind_min_waiting_bytes,
+            write_bytes_min: config.large_batch_bytes as u64,
+        }
+    }
+
+    /// A log's write takes about twice what waits for it on average. Direct writes go on until they have half the size: a mix of both routes
+    /// is slower than either.
+    pub(super) fn applies(self, load: &Load, writes_directly: bool) -> bool {
+        let factor = if writes_directly { 4 } else { 2 };
+        load.waiting_bytes >= self.waiting_bytes_min
+            && factor * load.waiting_bytes >= load.active_logs as u64 * self.write_bytes_min
+    }
 }
 
 /// The state of the batch's own log, as far as it affects the route.
@@ -124,15 +150,8 @@ impl Load {
 fn choose(batch_bytes: usize, log: &Facts, load: &Load, config: &JournalConfig) -> Route {
     let is_large = batch_bytes >= config.large_batch_bytes;
     let is_worth_a_write = batch_bytes >= config.own_write_min_batch_bytes;
-    // A log's write takes about twice what waits for it on average. Direct writes go on until they have half the size: a mix of both routes
-    // is slower than either.
-    let writes_per_large_batch = if log.was_written_directly && is_worth_a_write {
-        2
-    } else {
-        1
-    };
-    let has_large_writes = 2 * writes_per_large_batch * load.waiting_bytes
-        >= (load.active_logs * config.large_batch_bytes) as u64;
+    let is_overloaded = Overloaded::of(config).applies(load, log.was_written_directly && is_worth_a_write)
+        || load.was_overloaded && is_worth_a_write;
     let prefers_journal =
         (batch_bytes as u64) < load.journal_below_bytes || load.is_journal_apart && !is_large;
     // In the queue for the segments, a light log would wait for the writes of all others.
@@ -146,7 +165,7 @@ fn choose(batch_bytes: usize, log: &Facts, load: &Load, config: &JournalConfig) 
         () if is_worth_a_write && load.reads_wait && load.active_logs <= load.logs_beside_reads_max => {
             Route::Segment
         }
-        () if load.is_behind(config) && has_large_writes && !is_light => Route::Segment,
+        () if is_overloaded && !is_light => Route::Segment,
         () => Route::Journal,
     }
 }

@@ -53,7 +53,7 @@ impl Inner {
 }
 
 impl State {
-    /// Whether producers have fewer bytes in flight than at the last write. A follower gets nothing more before its sync.
+    /// Whether producers have fewer bytes in flight than at the last write. If followers waited, too, three replicas would lose a quarter.
     fn expects_batches(&self) -> bool {
         let tail = &self.active.tail;
         self.readers.is_led() && tail.unwritten_bytes() < tail.backlog_bytes().min(GATHERED_BYTES_MAX)
