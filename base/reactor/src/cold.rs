@@ -7,6 +7,7 @@
 //! it: read-ahead uses only free budget, and a task with read bytes sends them first.
 
 use std::io;
+use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -14,7 +15,6 @@ use bytes::Bytes;
 
 use crate::background;
 use crate::core;
-use crate::device::Device;
 use crate::device_queue::PIECE_BYTES;
 use crate::direct::BlockRange;
 use crate::file::read_up_to;
@@ -26,27 +26,9 @@ use crate::sync::Reservation;
 use crate::sys;
 use crate::task::{Task, spawn};
 
-/// Between two measured sizes: 256 KiB (780-900 MB/s, one at a time) and 1 MiB (870-1,330 MB/s). With one read ahead, a
-/// fetch of 1 MiB from one partition overlaps reading and sending.
-pub(crate) const READ_BYTES: usize = 512 * 1024;
-
-/// Parallel reads of one reactor. On the virtio disk of docs/reference/performance.md, 1, 2, 4 and 8 give 0.88, 0.91, 0.95 and 1.0 GB/s.
-pub(crate) const READS_MAX: usize = 4;
-
 /// How long a peer may leave read bytes unsent while other readers wait for the budget. A guess, longer than a round
 /// trip across a continent.
 pub(crate) const STALL_MAX: Duration = Duration::from_millis(100);
-
-/// Reads ahead of one sequential reader: two fetches of Kafka's default size for a partition.
-const READS_AHEAD: usize = 4;
-
-/// The known access pattern of a file's reader.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Reader {
-    Unknown,
-    /// The reader has requested bytes that were read ahead.
-    Sequential,
-}
 
 /// Bytes read, with their part of the budget.
 pub(crate) struct Chunk {
@@ -95,38 +77,30 @@ pub(crate) async fn begin(file: &OsFile, offset: u64, len: usize) -> io::Result<
     Ok(start(file.clone(), offset, len, reservation))
 }
 
-/// Starts a read ahead of its use, if the budget has room now.
-pub(crate) fn try_begin(file: &OsFile, offset: u64, len: usize) -> Option<Started> {
-    let blocks = BlockRange::around(offset, len).ok()?;
-    Some(start(file.clone(), offset, len, reserve_evicting(blocks.bytes)?))
-}
-
-/// Starts to read the ranges that the client will probably request next, from `offset` on, while the budget has room.
-pub(crate) fn read_ahead(file: &OsFile, offset: u64, reader: Reader) {
-    let core = core::current();
-    let reads = match reader {
-        Reader::Sequential if file.device().is_quiet() => READS_AHEAD,
-        Reader::Sequential | Reader::Unknown => 1,
-    };
-    let (begun, mut offset) = core.read_aheads.renew(file, offset);
-    let truncations = file.truncations();
-    for count in begun..reads {
-        let left = file.final_bytes().map_or(0, |len| len.saturating_sub(offset));
-        let len = window(file.device(), offset, usize::try_from(left).unwrap_or(usize::MAX));
-        if len == 0
-            || !core.read_aheads.has_room(count)
-            || residency::of(file, offset, len as u64) != Residency::Missing
-        {
-            return;
-        }
-        let Some(reservation) = core.cold.try_reserve(READ_BYTES) else {
-            return;
-        };
-        let started = ReadAhead::Started(start(file.clone(), offset, len, reservation));
-        let end = offset + len as u64;
-        core.read_aheads.put(file, truncations, offset..end, started);
-        offset = end;
+/// Starts to read the first piece of a range ahead of its use, unless it is in memory or being read. Returns the bytes that need no
+/// further call, or `None` if there is no room now. `is_next`: its reader has nothing else ahead.
+pub(crate) fn read_ahead(file: &OsFile, range: &Range<u64>, is_next: bool) -> Option<u64> {
+    let (core, offset) = (core::current(), range.start);
+    if let Some(end) = core.read_aheads.renew(file, offset) {
+        return Some(end - offset);
     }
+    if !core.read_aheads.has_room(is_next) {
+        return None;
+    }
+    let (truncations, end) = (file.truncations(), range.end.min(file.final_bytes().unwrap_or(0)));
+    let len = piece_bytes(offset, end.saturating_sub(offset));
+    if len == 0 {
+        return Some(range.end - offset);
+    }
+    if residency::of(file, offset, len as u64) == Residency::Missing {
+        let reservation = core
+            .cold
+            .try_reserve(BlockRange::around(offset, len).ok()?.bytes)?;
+        let started = ReadAhead::Started(start(file.clone(), offset, len, reservation));
+        core.read_aheads
+            .put(file, truncations, offset..offset + len as u64, started);
+    }
+    Some(len as u64)
 }
 
 /// Whether `read_ahead` has begun a read at `offset`.
@@ -171,24 +145,28 @@ pub(crate) fn is_contended() -> bool {
     core::with(|core| core.cold.has_waiters()).unwrap_or(false)
 }
 
-/// The length of the first read of a file slice. It ends at a block boundary, so that the next read begins at one.
-pub(crate) fn window(device: Device, offset: u64, len: usize) -> usize {
-    let most = match device.is_quiet() {
-        true => READ_BYTES,
-        false => PIECE_BYTES as usize,
-    };
-    let skip = (offset % crate::BLOCK_BYTES as u64) as usize;
-    len.min(most - skip)
+/// The length of the first read of a file slice. Pieces end at fixed offsets, so a reader that has lost one meets those read ahead again.
+pub(crate) fn piece_bytes(offset: u64, len: u64) -> usize {
+    len.min(PIECE_BYTES - offset % PIECE_BYTES) as usize
 }
 
 fn start(file: OsFile, offset: u64, len: usize, reservation: Reservation) -> Started {
     core::with(|core| Counters::add(&core.counters.cold_reads, 1));
     Started(spawn(async move {
         let core = core::current();
-        let _slot = core.cold_reads.reserve(1).await;
-        let _turn = file.device().turn_to_read(len as u64).await;
+        // A whole file would have the window to itself, also on a quiet disk.
+        let (device, is_piece) = (file.device(), len as u64 <= PIECE_BYTES);
+        let turn = match is_piece {
+            true => device.turn_to_read(len as u64).await,
+            false => device.turn(len as u64).await,
+        };
         let is_again = file.id().is_ok_and(|id| core.reread.note(id, offset, len));
         let is_shared = is_again || file.readers.is_shared(offset);
+        // The page cache may have the bytes by now, which says nothing about the disk.
+        let is_measured =
+            is_piece && (!is_shared || residency::of(&file, offset, len as u64) == Residency::Missing);
+        let began = crate::now();
+        device.let_writes_pass().await;
         let bytes = match file.direct_file() {
             // read through the ring, not on a helper thread, because acknowledgements wait for helper threads
             Some(_) if is_shared || file.residency_method() == ResidencyMethod::Unknown => {
@@ -198,6 +176,9 @@ fn start(file: OsFile, offset: u64, len: usize, reservation: Reservation) -> Sta
             Some(direct) => direct.read(offset, len).await?,
             None => background(move || read_up_to(&file, offset, len)).await?,
         };
+        if is_measured {
+            turn.end_measured(bytes.len() as u64, began);
+        }
         core::with(|core| Counters::add(&core.counters.cold_bytes, bytes.len() as u64));
         Ok(Chunk {
             bytes,
@@ -210,15 +191,15 @@ fn start(file: OsFile, offset: u64, len: usize, reservation: Reservation) -> Sta
 mod tests {
     use super::*;
 
-    /// The budget counts whole blocks. Windows that do not end at a block boundary would read a block twice.
+    /// The budget counts whole blocks. Pieces that do not end at a block boundary would read a block twice.
     #[test]
-    fn windows_end_at_block_boundaries() {
+    fn pieces_end_at_block_boundaries() {
         for offset in [0u64, 1, 4095, 4096, 100_000] {
-            let len = window(Device::default(), offset, usize::MAX);
+            let len = piece_bytes(offset, u64::MAX);
             assert!((offset + len as u64).is_multiple_of(4096));
             let blocks = BlockRange::around(offset, len).expect("a range");
-            assert!(blocks.bytes <= READ_BYTES && len > 0);
-            assert_eq!(window(Device::default(), offset, 10), 10);
+            assert!(blocks.bytes as u64 <= PIECE_BYTES && len > 0);
+            assert_eq!(piece_bytes(offset, 10), 10);
         }
     }
 }

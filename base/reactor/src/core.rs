@@ -50,8 +50,6 @@ pub(crate) struct Core {
     pub(crate) computing: Budget,
     pub(crate) read_aheads: ReadAheads,
     pub(crate) reread: Reread,
-    /// One unit for each cold read in flight.
-    pub(crate) cold_reads: Budget,
     pub(crate) lender: Lender,
     tasks: RefCell<Slab<Slot>>,
     ready: RefCell<VecDeque<Key>>,
@@ -151,7 +149,6 @@ impl Core {
             computing: Budget::new(1),
             read_aheads: ReadAheads::default(),
             reread: Reread::default(),
-            cold_reads: Budget::new(crate::cold::READS_MAX),
             lender: Lender::default(),
             tasks: RefCell::new(Slab::new()),
             ready: RefCell::new(VecDeque::new()),

@@ -1,11 +1,12 @@
 //! Lets the writes that producers wait for go first at a disk. All other work takes turns, in pieces.
 //!
-//! All threads of the process share one [`DeviceQueue`] for each file system. While nobody produces, a turn begins at once.
+//! All threads of the process share one [`DeviceQueue`] for each file system. Reads for clients and backlogs always take turns.
+//! Other turns begin at once while nobody produces.
 
 use std::future::{Future, poll_fn};
 use std::os::unix::fs::MetadataExt;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::task::{Poll, Wake, Waker};
 use std::thread::Thread;
@@ -17,14 +18,20 @@ use crate::device_queue::{DeviceQueue, PIECE_BYTES, TURN_MAX};
 use crate::sync::{ExpiringFlag, OwnCacheLine, lock};
 use crate::timers::sleep;
 
-/// Each write makes other work take turns for this much longer. So a few writes a second leave most of the disk to consumers.
+/// Each write makes other work take turns for this much longer. So a few writes a second leave most of the disk to that work.
 const BUSY_PER_WRITE: Duration = Duration::from_millis(50);
 /// The longest pause between bursts of writes that keeps the turns. Also how long reads count as waiting. A guess.
 const REMEMBERED_MAX: Duration = Duration::from_secs(1);
-/// The queue learns of one write in this time, so that busy shards do not contend for its lock.
+/// One write in this time counts, so that busy shards do not contend for the time of the last one.
 const SAMPLE_EVERY: Duration = Duration::from_micros(500);
 /// The backlog that a quiet disk has in flight. The next producer waits for it: 8 ms on a cloud disk with 125 MiB/s.
 const QUIET_BACKLOG_BYTES: u64 = 4 * PIECE_BYTES;
+/// The time from the end of a write to the start of the next one: a few wake-ups.
+const NEXT_WRITE_AFTER: Duration = Duration::from_micros(200);
+/// Fewer writes would help readers only if they have a third of the readers' bytes or more. A guess.
+const WRITE_WEIGHT: i64 = 3;
+/// That comparison covers about this many bytes.
+const WRITES_LEAD_MAX: i64 = 16 << 20;
 /// A simulated disk is quiet and busy in turns, so that seeds reach the code for both.
 const SIMULATED_PHASE_NANOS: u64 = 7_000_000;
 
@@ -39,6 +46,8 @@ struct Shared {
     busy_until: AtomicU64,
     /// The bytes of producers' writes in flight.
     writing_bytes: AtomicU64,
+    /// The weighted bytes of producers' writes, minus those of reads.
+    writes_lead: AtomicI64,
     queue: Mutex<DeviceQueue>,
     /// Every append reads it, and every write changes the other fields.
     reads_wait: OwnCacheLine<ExpiringFlag>,
@@ -53,7 +62,6 @@ pub struct Turn(Option<(&'static Shared, u64)>);
 pub(crate) struct Writing {
     shared: &'static Shared,
     bytes: u64,
-    began: Instant,
 }
 
 impl Device {
@@ -72,9 +80,12 @@ impl Device {
     }
 
     pub(crate) fn begin_write(self, bytes: u64) -> Option<Writing> {
-        let (shared, began) = (self.0?, now());
+        let shared = self.0?;
         shared.writing_bytes.fetch_add(bytes, Relaxed);
-        Some(Writing { shared, bytes, began })
+        shared
+            .writes_lead
+            .fetch_add(WRITE_WEIGHT * bytes.cast_signed(), Relaxed);
+        Some(Writing { shared, bytes })
     }
 
     /// Whether no producer would wait behind a full queue.
@@ -85,19 +96,42 @@ impl Device {
         }
     }
 
-    /// Whether reads have lately waited for their turns because the disk is saturated.
+    /// Whether reads have lately waited for their turns because they and the producers saturate the disk.
     pub fn has_waiting_reads(self) -> bool {
         self.0.is_some_and(|shared| shared.reads_wait.0.is_set())
     }
 
     /// Like [`Device::turn`], for a read that a client waits for.
     pub(crate) async fn turn_to_read(self, bytes: u64) -> Turn {
-        if let Some(shared) = self.0.filter(|_| !self.is_quiet())
-            && lock(&shared.queue).is_saturated()
-        {
+        let Some(shared) = self.0 else { return Turn(None) };
+        // A race with a write forgets that write.
+        let lead = shared.writes_lead.load(Relaxed) - bytes.cast_signed();
+        shared
+            .writes_lead
+            .store(lead.clamp(-WRITES_LEAD_MAX, WRITES_LEAD_MAX), Relaxed);
+        let (number, is_saturated) = {
+            let mut queue = lock(&shared.queue);
+            (queue.push(bytes), queue.speed.is_saturated(now()))
+        };
+        if is_saturated && lead > 0 {
             shared.reads_wait.0.set_until(now() + REMEMBERED_MAX);
         }
-        self.turn(bytes).await
+        Turn(Some((shared, number))).begun().await
+    }
+
+    /// Call it at the start of a read's turn. On a full disk, a write ends just after the piece before it. The producers' next write would
+    /// always find the next piece in the queue, and wait for all of it.
+    pub(crate) async fn let_writes_pass(self) {
+        let is_full = |shared: &Shared| lock(&shared.queue).speed.is_full_with_one_piece(now());
+        if !self.is_quiet() && self.0.is_some_and(is_full) {
+            sleep(NEXT_WRITE_AFTER).await;
+        }
+    }
+
+    pub(crate) fn window_bytes(self) -> u64 {
+        self.0.map_or(PIECE_BYTES, |shared| {
+            lock(&shared.queue).speed.window_bytes(now())
+        })
     }
 
     /// Waits until the disk may get `bytes` of background work. Keep them at [`PIECE_BYTES`](crate::disk::PIECE_BYTES) or below.
@@ -107,7 +141,7 @@ impl Device {
 
     /// Like [`Device::turn`], for a replica that catches up. It would fill any queue for minutes, so it takes turns on a quiet disk, too.
     pub(crate) async fn turn_for_backlog(self, bytes: u64) -> Turn {
-        let queue = |shared: &'static Shared| (shared, lock(&shared.queue).push_backlog(bytes, now()));
+        let queue = |shared: &'static Shared| (shared, lock(&shared.queue).push_backlog(bytes));
         Turn(self.0.map(queue)).begun().await
     }
 
@@ -125,7 +159,7 @@ impl Device {
 
     fn queue(self, bytes: u64) -> Turn {
         let shared = self.0.filter(|_| !self.is_quiet());
-        Turn(shared.map(|shared| (shared, lock(&shared.queue).push(bytes, now()))))
+        Turn(shared.map(|shared| (shared, lock(&shared.queue).push(bytes))))
     }
 }
 
@@ -139,13 +173,12 @@ impl Shared {
         queue.admit(now)
     }
 
-    fn note_write(&self, began: Instant, now: Instant) {
+    fn note_write(&self, now: Instant) {
         if now >= Instant::from_nanos(self.written.load(Relaxed)) + SAMPLE_EVERY {
             self.written.store(now.as_nanos(), Relaxed);
             let busy_until = Instant::from_nanos(self.busy_until.load(Relaxed)).max(now) + BUSY_PER_WRITE;
             let busy_until = busy_until.min(now + REMEMBERED_MAX);
             self.busy_until.store(busy_until.as_nanos(), Relaxed);
-            lock(&self.queue).note_write(began, now);
         }
     }
 }
@@ -153,11 +186,18 @@ impl Shared {
 impl Drop for Writing {
     fn drop(&mut self) {
         self.shared.writing_bytes.fetch_sub(self.bytes, Relaxed);
-        self.shared.note_write(self.began, now());
+        self.shared.note_write(now());
     }
 }
 
 impl Turn {
+    /// Ends a turn whose work was one operation of the disk, which measures its speed.
+    pub(crate) fn end_measured(self, bytes: u64, began: Instant) {
+        if let Some((shared, _)) = self.0 {
+            lock(&shared.queue).speed.note(bytes, began, now());
+        }
+    }
+
     async fn begun(self) -> Turn {
         let mut timer = None;
         poll_fn(|cx| {
@@ -229,12 +269,12 @@ mod tests {
         assert_eq!(numbers, [2, 3]);
     }
 
-    /// Breaks in production: two writes a second leave a consumer a third of the disk, or a burst of writes protects none that follow.
+    /// Breaks in production: two writes a second leave compaction a third of the disk, or a burst of writes protects none that follow.
     #[test]
     fn the_turns_last_as_long_as_the_writes_are_many() {
         let (shared, start) = (Shared::default(), Instant::from_nanos(1_000_000_000));
         let busy_after = |at: Instant| {
-            shared.note_write(at, at);
+            shared.note_write(at);
             Instant::from_nanos(shared.busy_until.load(Relaxed)).saturating_since(at)
         };
         assert_eq!(busy_after(start), BUSY_PER_WRITE);

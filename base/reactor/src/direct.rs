@@ -135,12 +135,19 @@ impl DirectFile {
         match &self.kind {
             Kind::Os(direct) => {
                 let (device, bytes) = (direct.file.device(), buf.len() as u64);
-                let _in_flight = match self.is_for_backlog {
+                let (backlog, _in_flight) = match self.is_for_backlog {
                     // Boxed, so that the future of a producer's write stays small.
-                    true => (Some(Box::pin(device.turn_for_backlog(bytes)).await), None),
+                    true => (
+                        Some((Box::pin(device.turn_for_backlog(bytes)).await, crate::now())),
+                        None,
+                    ),
                     false => (None, device.begin_write(bytes)),
                 };
-                direct.write_all(buf, offset, sync).await
+                let written = direct.write_all(buf, offset, sync).await;
+                if let Some((turn, began)) = backlog.filter(|_| written.1.is_ok()) {
+                    turn.end_measured(bytes, began);
+                }
+                written
             }
             #[cfg(feature = "simulation")]
             Kind::Sim(file) => {

@@ -409,13 +409,16 @@ fn read_once(file: &OsFile, buf: &mut [u8], offset: u64) -> io::Result<usize> {
     let (device, len) = (file.device(), buf.len() as u64);
     // Even a read that does not wait starts the disk.
     let needs_turn = !device.is_quiet() && residency::of(file, offset, len) == Residency::Missing;
-    let _turn = needs_turn.then(|| device.turn_blocking(len));
+    let turn = needs_turn.then(|| (device.turn_blocking(len), crate::now()));
     if let Ok(count) = sys::file::read_resident_at(file, buf, offset)
         && count == buf.len()
     {
         return Ok(count);
     }
     let count = file.read_at(buf, offset)?;
+    if let Some((turn, began)) = turn {
+        turn.end_measured(count as u64, began);
+    }
     let _ = sys::file::drop_cached(file, offset, count as u64);
     Ok(count)
 }

@@ -1,6 +1,4 @@
-//! Reads ahead for readers of old data: the range that a reader will probably request next is read while it processes
-//! its last response. Otherwise the disk would be idle between a response and the next request. A reader that has used
-//! such a range gets several consecutive ones, so that the disk also has work while the reader's bytes are sent.
+//! Keeps the pieces that were read ahead ([`crate::read_plan`]), also between the responses of their reader.
 //!
 //! The bytes in an entry cannot change, because a log is only appended to. A truncation of the file invalidates its
 //! entries ([`Opened::truncations`]).
@@ -15,11 +13,11 @@ use crate::clock::{Instant, now};
 use crate::cold::{Chunk, Started};
 use crate::opened::{Opened, OsFile};
 
-/// With 512 KiB each, three quarters of the default budget. If all entries are in use, nothing is read ahead: evicting
+/// With 256 KiB each, three quarters of the default budget. If all entries are in use, nothing is read ahead: evicting
 /// bytes that others will request would only double the reads.
-const ENTRIES_MAX: usize = 24;
+const ENTRIES_MAX: usize = 48;
 /// From this number of entries on, a reader gets only one. So a few fast readers leave entries to the others.
-const ENTRIES_CROWDED: usize = 16;
+const ENTRIES_CROWDED: usize = 32;
 /// Lifetime of an entry whose reader reads nothing. A reader that needs longer reads elsewhere, or is too slow to need read-ahead. A guess.
 const KEPT_MAX: Duration = Duration::from_secs(1);
 
@@ -43,23 +41,25 @@ pub(crate) enum ReadAhead {
 }
 
 impl ReadAheads {
-    /// Follows the consecutive entries from `offset` on and renews them. Returns their number and their end. Removes
-    /// expired entries.
-    pub(crate) fn renew(&self, file: &OsFile, offset: u64) -> (usize, u64) {
+    /// Renews the entry that has the byte at `offset`, and those that follow it. Returns its end. Removes expired entries.
+    pub(crate) fn renew(&self, file: &OsFile, offset: u64) -> Option<u64> {
         let (mut entries, now) = (self.0.take(), now());
-        let (mut count, mut end) = (0, offset);
-        while let Some(entry) = entries.iter_mut().find(|entry| entry.is_for(file, end)) {
-            entry.since = now;
-            (count, end) = (count + 1, entry.range.end);
+        let (mut first_end, mut next) = (None, offset);
+        while let Some(entry) = entries
+            .iter_mut()
+            .find(|entry| entry.is_of(file) && entry.range.contains(&next))
+        {
+            (entry.since, next) = (now, entry.range.end);
+            first_end.get_or_insert(next);
         }
         entries.retain(|entry| now.saturating_since(entry.since) <= KEPT_MAX);
         self.0.replace(entries);
-        (count, end)
+        first_end
     }
 
-    /// Whether a reader that has `count` entries may get another one.
-    pub(crate) fn has_room(&self, count: usize) -> bool {
-        self.0.borrow().len() < if count == 0 { ENTRIES_MAX } else { ENTRIES_CROWDED }
+    /// Whether a reader may get another entry. `is_first`: it has none.
+    pub(crate) fn has_room(&self, is_first: bool) -> bool {
+        self.0.borrow().len() < if is_first { ENTRIES_MAX } else { ENTRIES_CROWDED }
     }
 
     pub(crate) fn has(&self, file: &OsFile, offset: u64) -> bool {
@@ -114,6 +114,10 @@ impl ReadAheads {
 
 impl Entry {
     fn is_for(&self, file: &OsFile, offset: u64) -> bool {
-        self.range.start == offset && std::ptr::eq(self.file.as_ptr(), Arc::as_ptr(file))
+        self.range.start == offset && self.is_of(file)
+    }
+
+    fn is_of(&self, file: &OsFile) -> bool {
+        std::ptr::eq(self.file.as_ptr(), Arc::as_ptr(file))
     }
 }

@@ -6,16 +6,16 @@ use std::cell::RefCell;
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
 
-use crate::cold::READ_BYTES;
 use crate::quota::{memory_bytes, quota};
 use crate::sys;
 
+const SECTION_BYTES: usize = 512 * 1024;
 /// Most ranges to remember: at 512 KiB each, the content of a 16 GiB cache.
 const RANGES_MAX: usize = 32 << 10;
 /// Used if the size of the memory is unknown.
 const RANGES_MIN: usize = 1 << 10;
 
-/// A file, and the number of the [`READ_BYTES`] section in which a read begins. If a new file gets the id of an old
+/// A file, and the number of the [`SECTION_BYTES`] section in which a read begins. If a new file gets the id of an old
 /// one, one read goes through the cache without need.
 type Range = (FileId, u64);
 
@@ -42,7 +42,7 @@ impl Default for Reread {
     fn default() -> Reread {
         let allowed = sys::thread::allowed().len().max(1);
         let reactors = quota().cores.map_or(allowed, |quota| quota.min(allowed)) as u64;
-        let half = memory_bytes() / 2 / reactors / READ_BYTES as u64;
+        let half = memory_bytes() / 2 / reactors / SECTION_BYTES as u64;
         let ranges = usize::try_from(half).unwrap_or(RANGES_MAX);
         Reread::remembering(ranges.clamp(RANGES_MIN, RANGES_MAX))
     }
@@ -58,7 +58,7 @@ impl Reread {
 
     /// Records a read. Returns whether the range was read before.
     pub(crate) fn note(&self, file: FileId, offset: u64, len: usize) -> bool {
-        let range = (file, offset / READ_BYTES as u64);
+        let range = (file, offset / SECTION_BYTES as u64);
         let end = offset + len as u64;
         let mut ranges = self.ranges.borrow_mut();
         match ranges.known.entry(range) {
@@ -88,7 +88,7 @@ mod tests {
     /// that is read once enters the cache, and evicts data that others read now.
     #[test]
     fn repeated_reads_of_recent_ranges_are_detected() {
-        let step = READ_BYTES as u64;
+        let step = SECTION_BYTES as u64;
         let reread = Reread::remembering(2);
         let (seven, eight) = ((1, 7), (1, 8));
         assert!(!reread.note(seven, 100, 1000));

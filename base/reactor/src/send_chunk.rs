@@ -1,17 +1,21 @@
 //! The pieces of a send, and the loop that sends them.
 
 use std::collections::VecDeque;
-use std::future::poll_fn;
+use std::future::{Future, poll_fn};
 use std::io;
+use std::ops::Range;
 use std::os::fd::RawFd;
+use std::pin::pin;
 
 use bytes::{Buf, Bytes, BytesMut};
 
-use crate::cold::{self, Chunk, Reader, Started};
+use crate::cold::{self, Chunk};
 use crate::core;
 use crate::file::File;
 use crate::inspector::Inspector;
 use crate::metrics::Counters;
+use crate::opened::OsFile;
+use crate::read_plan::ReadPlan;
 use crate::residency::{self, Residency};
 use crate::timers::{Elapsed, timeout};
 use crate::{lending, sys, turn};
@@ -68,14 +72,15 @@ impl SendChunk {
 /// between the check and the sendfile, others wait only briefly.
 const SLICE_BYTES: usize = 256 * 1024;
 
+/// One question to the page cache covers this many bytes.
+const CACHED_BYTES: u32 = 512 * 1024;
+
 /// Pieces that are being sent. Empty pieces are dropped at the start.
-pub(crate) struct Outgoing {
+pub struct Outgoing {
     pieces: VecDeque<SendChunk>,
-    /// Number of pieces that are completely sent. It keeps the number of a piece constant while the piece moves to the
-    /// front.
-    gone: u64,
     front: Front,
-    ahead: Option<Ahead>,
+    /// `None` until a slice is not in the page cache.
+    plan: Option<Box<ReadPlan>>,
 }
 
 /// The source of the next bytes, if the first piece is a slice of a file.
@@ -91,15 +96,8 @@ enum Front {
     Read(Chunk),
 }
 
-/// A read that runs while earlier bytes are sent.
-struct Ahead {
-    piece: u64,
-    offset: u64,
-    reading: Started,
-}
-
 impl Outgoing {
-    pub(crate) fn new(pieces: Vec<SendChunk>) -> Outgoing {
+    pub fn new(pieces: Vec<SendChunk>) -> Outgoing {
         let mut pieces = VecDeque::from(pieces);
         pieces.retain(|piece| !piece.is_empty());
         for piece in &pieces {
@@ -113,13 +111,12 @@ impl Outgoing {
         }
         Outgoing {
             pieces,
-            gone: 0,
             front: Front::Unknown,
-            ahead: None,
+            plan: None,
         }
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.pieces.is_empty()
     }
 
@@ -137,92 +134,103 @@ impl Outgoing {
             Front::Cached { until } if *offset < until => return Ok(()),
             Front::Cached { .. } | Front::Loading | Front::Unknown => {}
         }
-        let window = cold::window(os.device(), *offset, *len as usize);
-        // Dropped if it is for another position: it would hold budget while this task waits for more.
-        let ahead = self.ahead.take();
-        let ahead = ahead.filter(|ahead| (ahead.piece, ahead.offset) == (self.gone, *offset));
-        let started = match ahead {
-            Some(ahead) => ahead.reading,
+        let checked_bytes = u64::from(CACHED_BYTES.min(*len));
+        if !matches!(self.front, Front::Loading)
+            && !cold::is_read_ahead(os, *offset)
+            && residency::of(os, *offset, checked_bytes) == Residency::Cached
+        {
+            let until = *offset + checked_bytes;
+            self.front = Front::Cached { until };
+            return Ok(());
+        }
+        let plan = self
+            .plan
+            .get_or_insert_with(|| Box::new(ReadPlan::new(slices_of(&self.pieces))));
+        let piece_bytes = cold::piece_bytes(*offset, u64::from(*len));
+        let chunk = match cold::take_read_ahead(os, *offset, piece_bytes).await {
+            Some(chunk) => {
+                plan.fill(chunk.bytes.len());
+                chunk
+            }
             None => {
-                if let Some(chunk) = cold::take_read_ahead(os, *offset, window).await {
-                    let read = chunk.bytes.len();
-                    cold::read_ahead(os, *offset + read as u64, Reader::Sequential);
-                    self.front = Front::Read(chunk);
-                    self.read_ahead(read);
-                    return Ok(());
-                }
-                match residency::of(os, *offset, window as u64) {
-                    Residency::Cached if !matches!(self.front, Front::Loading) => {
-                        let until = *offset + window as u64;
-                        self.front = Front::Cached { until };
-                        return Ok(());
-                    }
-                    Residency::Cached | Residency::Missing => cold::begin(os, *offset, window).await?,
-                }
+                let started = cold::begin(os, *offset, piece_bytes).await?;
+                plan.fill(piece_bytes);
+                started.done().await?
             }
         };
-        let (offset, len) = (*offset, *len as usize);
-        // Started before the first read is complete, because the device is faster with two reads at a time.
-        self.read_ahead(window);
-        let chunk = started.done().await?;
         // a short read is sent as it is, like sendfile does; the next read is then empty
         if chunk.bytes.is_empty() {
-            return Err(ends_early(offset, len));
+            return Err(ends_early(*offset, *len as usize));
         }
         self.front = Front::Read(chunk);
         Ok(())
     }
 
-    /// Starts to read the bytes after the first `window` bytes of the first piece, if they are not in the cache: the
-    /// next slice to send, or the range that the client will probably request next.
-    fn read_ahead(&mut self, window: usize) {
-        let mut end = None;
-        let mut next = None;
-        for (at, piece) in self.pieces.iter().enumerate() {
-            let SendChunk::File {
-                file, offset, len, ..
-            } = piece
-            else {
-                continue;
-            };
-            let Ok(os) = file.os() else { return };
-            let skip = if at == 0 { window } else { 0 };
-            let left = *len as usize - skip;
-            if left > 0 {
-                next = Some((at as u64, os, *offset + skip as u64, left));
-                break;
-            }
-            end = Some((os, *offset + u64::from(*len)));
+    /// For a sender that needs all bytes in memory, as TLS does. Passes the next ones to `take`, and returns their number, which is at most
+    /// `bytes_max` and may be 0. `room` is for those of the page cache. Wait for the peer through [`Outgoing::wait_for`].
+    pub async fn pass_next(
+        &mut self,
+        bytes_max: usize,
+        room: &mut Vec<u8>,
+        take: impl FnOnce(&[io::IoSlice<'_>]) -> io::Result<()>,
+    ) -> io::Result<usize> {
+        // A simulated file has no page cache.
+        if let Some(piece @ SendChunk::File { file, .. }) = self.pieces.front()
+            && file.os().is_err()
+        {
+            self.pieces[0] = SendChunk::Bytes(SendChunk::gather(std::slice::from_ref(piece)).await?.freeze());
         }
-        match (next, end) {
-            (Some((at, os, offset, left)), _) => {
-                let window = cold::window(os.device(), offset, left);
-                if !cold::is_read_ahead(os, offset)
-                    && residency::of(os, offset, window as u64) == Residency::Missing
-                {
-                    self.ahead = cold::try_begin(os, offset, window).map(|reading| Ahead {
-                        piece: self.gone + at,
-                        offset,
-                        reading,
-                    });
+        self.prepare().await?;
+        let Some(SendChunk::File {
+            file,
+            offset,
+            len,
+            inspector,
+        }) = self.pieces.front_mut()
+        else {
+            let mut slices = [io::IoSlice::new(&[]); sys::socket::SEND_SLICES_MAX];
+            let (count, _) = self.leading_bytes(&mut slices, bytes_max);
+            take(&slices[..count])?;
+            let bytes = slices[..count].iter().map(|slice| slice.len()).sum();
+            self.advance_bytes(bytes);
+            return Ok(bytes);
+        };
+        let part = match &self.front {
+            Front::Read(Chunk { bytes, .. }) => &bytes[..bytes.len().min(bytes_max)],
+            Front::Cached { until } => {
+                let bytes = bytes_max.min((until - *offset).min(u64::from(*len)) as usize);
+                room.resize(room.len().max(bytes), 0);
+                match residency::read_cached(file.os()?, &mut room[..bytes], *offset) {
+                    Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                        self.front = Front::Loading;
+                        return Ok(0);
+                    }
+                    read => read.map(|()| &room[..bytes])?,
                 }
             }
-            (None, Some((os, end))) => cold::read_ahead(os, end, Reader::Unknown),
-            (None, None) => {}
-        }
+            Front::Loading | Front::Unknown => unreachable!("`prepare` has looked"),
+        };
+        inspector.show(*offset, part)?;
+        take(&[io::IoSlice::new(part)])?;
+        let bytes = part.len();
+        self.advance_file(bytes);
+        Ok(bytes)
     }
 
-    /// Whether it holds a part of the budget for cold reads.
-    fn holds_read_bytes(&self) -> bool {
-        self.ahead.is_some() || matches!(self.front, Front::Read(_))
-    }
-
-    /// Drops bytes that were read but not sent. They are read again later.
-    fn give_up_read_bytes(&mut self) {
-        self.ahead = None;
-        if let Front::Read(_) = self.front {
-            self.front = Front::Unknown;
+    /// Waits for the peer. Gives up the bytes that were read if it takes long, and other readers need the budget. They are read again later.
+    pub async fn wait_for(&mut self, peer: impl Future<Output = io::Result<()>>) -> io::Result<()> {
+        let mut peer = pin!(peer);
+        while let Front::Read(_) = self.front {
+            match timeout(cold::STALL_MAX, peer.as_mut()).await {
+                Ok(result) => return result,
+                Err(Elapsed) if cold::is_contended() => {
+                    core::with(|core| Counters::add(&core.counters.cold_given_up, 1));
+                    self.front = Front::Unknown;
+                }
+                Err(Elapsed) => {}
+            }
         }
+        peer.await
     }
 
     /// Sends as much as the socket accepts in one call, at most `SLICE_BYTES`. Never waits.
@@ -274,9 +282,14 @@ impl Outgoing {
 
     fn send_bytes(&self, socket: RawFd) -> io::Result<usize> {
         let mut slices = [io::IoSlice::new(&[]); sys::socket::SEND_SLICES_MAX];
+        let (count, file_follows) = self.leading_bytes(&mut slices, SLICE_BYTES);
+        lending::send(socket, &slices[..count], file_follows)
+    }
+
+    /// Fills `slices` with at most `room` bytes of the first pieces in memory. Returns their number, and whether a file follows.
+    #[inline]
+    fn leading_bytes<'s>(&'s self, slices: &mut [io::IoSlice<'s>], mut room: usize) -> (usize, bool) {
         let mut count = 0;
-        let mut room = SLICE_BYTES;
-        let mut file_follows = false;
         for piece in &self.pieces {
             match piece {
                 SendChunk::Bytes(bytes) if count < slices.len() && room > 0 => {
@@ -286,13 +299,10 @@ impl Outgoing {
                     room -= part.len();
                 }
                 SendChunk::Bytes(_) => break,
-                SendChunk::File { .. } => {
-                    file_follows = true;
-                    break;
-                }
+                SendChunk::File { .. } => return (count, true),
             }
         }
-        lending::send(socket, &slices[..count], file_follows)
+        (count, false)
     }
 
     fn advance_bytes(&mut self, n: usize) {
@@ -317,6 +327,7 @@ impl Outgoing {
         *offset += n as u64;
         *len -= n as u32; // n <= len, which is a u32
         let is_sent = *len == 0;
+        self.plan.iter_mut().for_each(|plan| plan.note_sent(n));
         if let Front::Read(chunk) = &mut self.front {
             chunk.bytes.advance(n);
             if chunk.bytes.is_empty() {
@@ -330,9 +341,18 @@ impl Outgoing {
 
     fn pop(&mut self) {
         self.pieces.pop_front();
-        self.gone += 1;
         self.front = Front::Unknown;
     }
+}
+
+fn slices_of(pieces: &VecDeque<SendChunk>) -> Vec<(OsFile, Range<u64>)> {
+    let slice_of = |piece: &SendChunk| match piece {
+        SendChunk::File {
+            file, offset, len, ..
+        } => Some((file.os().ok()?.clone(), *offset..offset + u64::from(*len))),
+        SendChunk::Bytes(_) => None,
+    };
+    pieces.iter().filter_map(slice_of).collect()
 }
 
 fn ends_early(end: u64, short: usize) -> io::Error {
@@ -351,25 +371,10 @@ pub(crate) async fn send_all(
         poll_fn(core::poll_proceed).await;
         match outgoing.send_some(socket) {
             Ok(n) => turn::charge(n),
-            Err(e) if e.kind() == io::ErrorKind::WouldBlock => wait(outgoing, &writable).await?,
+            Err(e) if e.kind() == io::ErrorKind::WouldBlock => outgoing.wait_for(writable()).await?,
             Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
             Err(e) => return Err(e),
         }
     }
     Ok(())
-}
-
-/// Waits for the socket. Gives up the read bytes if the peer does not take them and other readers need the budget.
-async fn wait(outgoing: &mut Outgoing, writable: &impl AsyncFn() -> io::Result<()>) -> io::Result<()> {
-    while outgoing.holds_read_bytes() {
-        match timeout(cold::STALL_MAX, writable()).await {
-            Ok(result) => return result,
-            Err(Elapsed) if cold::is_contended() => {
-                core::with(|core| Counters::add(&core.counters.cold_given_up, 1));
-                outgoing.give_up_read_bytes();
-            }
-            Err(Elapsed) => {}
-        }
-    }
-    writable().await
 }

@@ -10,8 +10,8 @@ use bytes::{Bytes, BytesMut};
 use common::page_cache::{directory, evict, has_cachestat};
 use common::{assert_same, drain, pair, pattern, piece};
 use reactor::{
-    BackendChoice, Config, File, Inspect, Inspector, OpenMode, SendChunk, metrics, sleep, spawn, timeout,
-    yield_now,
+    BackendChoice, Config, File, Inspect, Inspector, OpenMode, Outgoing, SendChunk, metrics, sleep, spawn,
+    timeout, yield_now,
 };
 
 const MIB: usize = 1 << 20;
@@ -70,7 +70,7 @@ on_both! {
         let pieces = vec![
             SendChunk::Bytes(text.clone()),
             slice(&file, 5, 3 * MIB),
-            slice(&file, 4 * MIB - 1, 2),
+            slice(&file, 4 * MIB - 4097, 2),
             SendChunk::Bytes(text.clone()),
             slice(&file, 4 * MIB, MIB + 1234),
             SendChunk::Bytes(text.clone()),
@@ -80,7 +80,7 @@ on_both! {
         let mut want = Vec::new();
         want.extend_from_slice(&text);
         want.extend_from_slice(&content[5..5 + 3 * MIB]);
-        want.extend_from_slice(&content[4 * MIB - 1..4 * MIB + 1]);
+        want.extend_from_slice(&content[4 * MIB - 4097..4 * MIB - 4095]);
         want.extend_from_slice(&text);
         want.extend_from_slice(&content[4 * MIB..]);
         want.extend_from_slice(&text);
@@ -92,6 +92,29 @@ on_both! {
         let (result, got) = sent(vec![slice(&file, 0, 2 * MIB)]).await;
         result.expect("sent");
         assert_same(&got, &content[..2 * MIB]);
+    }
+}
+
+on_both! {
+    /// Breaks in production: for a consumer with TLS, the disk reads a quarter of the bytes twice, and nothing ahead.
+    async fn a_sender_that_encrypts_has_the_same_source() {
+        let dir = directory();
+        let content = pattern(3 * MIB);
+        let [cold, hot] = ["cold", "hot"].map(|name| write(&dir.path().join(name), &content));
+        evict(&dir.path().join("cold"));
+        let mut outgoing = Outgoing::new([slice(&cold, 5, 3 * MIB - 5), slice(&hot, 7, MIB)].into_iter().chain(piece(&content)).collect());
+        let (mut got, mut room) = (Vec::new(), Vec::new());
+        while !outgoing.is_empty() {
+            let take = |slices: &[std::io::IoSlice<'_>]| {
+                slices.iter().for_each(|slice| got.extend_from_slice(slice));
+                Ok(())
+            };
+            assert!(outgoing.pass_next(50_000, &mut room, take).await.expect("passed") <= 50_000);
+            assert!(metrics().cold_reads >= 5, "the reads behind the first have begun");
+        }
+        assert_same(&got, &[&content[5..], &content[7..7 + MIB], &content[..]].concat());
+        assert_eq!(metrics().cold_bytes, 3 * MIB as u64 - 5);
+        assert_not_cached(&cold, content.len());
     }
 }
 
@@ -197,7 +220,7 @@ on_both! {
 
 on_both! {
     /// Breaks in production: the disk is idle while a consumer of old data gets its response, or it reads ranges twice.
-    async fn the_disk_stays_two_fetches_ahead_of_a_sequential_reader() {
+    async fn the_disk_stays_ahead_of_a_sequential_reader() {
         let dir = directory();
         let content = pattern(16 * MIB);
         let file = write(&dir.path().join("segment"), &content);
@@ -209,9 +232,9 @@ on_both! {
             assert_same(&got, &content[at..at + FETCH]);
         }
         // A read is counted when it begins, its bytes when it ends.
-        let (metrics, needed) = (metrics(), (8 * FETCH).div_ceil(MIB / 2) as u64);
-        assert!((needed + 3..=needed + 4).contains(&metrics.cold_reads), "{} reads", metrics.cold_reads);
-        assert!(metrics.cold_bytes <= (8 * FETCH + 2 * MIB) as u64, "{} bytes", metrics.cold_bytes);
+        let (metrics, needed) = (metrics(), (8 * FETCH).div_ceil(MIB / 4) as u64);
+        assert!((needed + 3..=needed + 18).contains(&metrics.cold_reads), "{} reads", metrics.cold_reads);
+        assert!(metrics.cold_bytes <= (8 * FETCH + 4 * MIB + MIB / 4) as u64, "{} bytes", metrics.cold_bytes);
     }
 }
 
@@ -310,7 +333,7 @@ fn readers_share_the_budget() {
 /// Cached data needs no budget.
 #[test]
 fn a_peer_that_does_not_read_returns_its_budget() {
-    with_budget(512 * 1024, async || {
+    with_budget(256 * 1024, async || {
         let dir = directory();
         let content = pattern(24 * MIB);
         let file = write(&dir.path().join("segment"), &content);

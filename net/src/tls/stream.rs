@@ -1,11 +1,10 @@
 //! An encrypted connection.
 
 use std::cell::{Cell, RefCell};
-use std::collections::VecDeque;
 use std::io::{self, BufRead, IoSlice, Write};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use reactor::{File, Inspector, SendChunk, Socket};
+use reactor::{Outgoing, SendChunk, Socket};
 use rustls::Connection;
 use rustls::pki_types::CertificateDer;
 use types::Principal;
@@ -17,13 +16,9 @@ const RECV_BYTES_MAX: usize = 128 * 1024;
 /// Plain bytes that are encrypted, and then sent, at once. While it sends, a connection has three buffers of about this
 /// size, however long its answer is.
 const PART_BYTES: usize = 64 * 1024;
-/// Bytes that are read at once if they are not in the page cache. Disks are slower with smaller reads.
-const COLD_PART_BYTES: usize = 256 * 1024;
 /// The most plain bytes of a TLS record, and more than its header and its seal take.
 const RECORD_BYTES: usize = 16 * 1024;
 const RECORD_EXTRA_BYTES: usize = 64;
-/// Plain pieces that are joined to records at once.
-const SLICES_MAX: usize = 32;
 
 /// `arrived` is empty whenever a receive waits: all of it is in the session or with the caller. So a receive that is
 /// dropped loses nothing.
@@ -157,92 +152,17 @@ impl TlsStream {
                 "another task sends on this connection, or its last send has failed",
             ));
         }
-        let mut chunks = VecDeque::from(chunks);
-        let mut room = Vec::new();
-        let mut unsent = 0;
-        while let Some(chunk) = chunks.front_mut() {
-            unsent += match chunk {
-                SendChunk::Bytes(_) => self.encrypt_bytes(&mut chunks)?,
-                SendChunk::File {
-                    file,
-                    offset,
-                    len,
-                    inspector,
-                } => {
-                    let part = match read_resident(file, *offset, *len, &mut room)? {
-                        0 if *len > 0 => self.encrypt_cold(file, *offset, *len, inspector).await?,
-                        part => {
-                            inspector.show(*offset, &room[..part])?;
-                            self.encrypt(&[IoSlice::new(&room[..part])])?;
-                            part
-                        }
-                    };
-                    *offset += part as u64;
-                    *len -= part as u32; // no more was read than the `len` bytes
-                    if *len == 0 {
-                        chunks.pop_front();
-                    }
-                    part
-                }
-            };
-            if unsent >= PART_BYTES {
-                self.flush().await?;
+        let (mut outgoing, mut room, mut unsent) = (Outgoing::new(chunks), Vec::new(), 0);
+        while !outgoing.is_empty() {
+            let encrypt = |slices: &[IoSlice<'_>]| self.encrypt(slices);
+            unsent += outgoing.pass_next(PART_BYTES, &mut room, encrypt).await?;
+            if unsent >= PART_BYTES || outgoing.is_empty() {
+                outgoing.wait_for(self.flush()).await?;
                 unsent = 0;
             }
         }
-        self.flush().await?;
         self.is_sending.set(false);
         Ok(())
-    }
-
-    /// Encrypts and removes the first chunks that are bytes, at most a part. Returns their length.
-    fn encrypt_bytes(&self, chunks: &mut VecDeque<SendChunk>) -> io::Result<usize> {
-        let mut slices = [IoSlice::new(&[]); SLICES_MAX];
-        let mut count = 0;
-        let mut length = 0;
-        for chunk in chunks.iter() {
-            let SendChunk::Bytes(bytes) = chunk else { break };
-            if count == SLICES_MAX || length == PART_BYTES {
-                break;
-            }
-            let part = bytes.len().min(PART_BYTES - length);
-            slices[count] = IoSlice::new(&bytes[..part]);
-            count += 1;
-            length += part;
-        }
-        self.encrypt(&slices[..count])?;
-        let mut left = length;
-        while let Some(SendChunk::Bytes(bytes)) = chunks.front_mut() {
-            let part = bytes.len().min(left);
-            bytes.advance(part);
-            left -= part;
-            if !bytes.is_empty() {
-                break;
-            }
-            chunks.pop_front();
-        }
-        Ok(length)
-    }
-
-    /// Reads and sends a part of a file that is not in the page cache. Returns its length.
-    async fn encrypt_cold(
-        &self,
-        file: &File,
-        offset: u64,
-        len: u32,
-        inspector: &mut Inspector,
-    ) -> io::Result<usize> {
-        let read = file.read(offset, (len as usize).min(COLD_PART_BYTES)).await?;
-        if read.is_empty() {
-            let text = format!("the file ends at or before {offset}, but {len} more bytes were to be sent");
-            return Err(io::Error::new(io::ErrorKind::UnexpectedEof, text));
-        }
-        inspector.show(offset, &read)?;
-        for part in read.chunks(PART_BYTES) {
-            self.encrypt(&[IoSlice::new(part)])?;
-            self.flush().await?;
-        }
-        Ok(read.len())
     }
 
     fn encrypt(&self, slices: &[IoSlice<'_>]) -> io::Result<()> {
@@ -343,16 +263,4 @@ fn take_plain(session: &mut Connection, buffer: &mut BytesMut, most: usize) -> u
         taken += part;
     }
     taken
-}
-
-/// Reads a part of a slice if the page cache has it, and returns its length. 0 if not.
-fn read_resident(file: &File, offset: u64, len: u32, room: &mut Vec<u8>) -> io::Result<usize> {
-    let part = (len as usize).min(PART_BYTES);
-    if room.len() < part {
-        room.resize(part, 0);
-    }
-    match file.read_resident_at(&mut room[..part], offset) {
-        Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(0),
-        read => read,
-    }
 }
