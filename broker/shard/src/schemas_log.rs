@@ -12,7 +12,7 @@ use types::{ErrorCode, LeaderEpoch, Offset, PartitionId, TopicIdPartition};
 use uuid::Uuid;
 
 use crate::partition::whole_log::{WholeLogError, read_chunk};
-use crate::partition::{FetchWaiter, Partition};
+use crate::partition::{FetchWaiter, Partition, ReadableEnd};
 use crate::shard::Shard;
 
 /// How long a read waits for records at most. A broker that stops may wait for it.
@@ -41,7 +41,7 @@ async fn wait_and_read(shard: Rc<Shard>, request: ReadRequest) -> Result<Chunk, 
         || position.next.offset < partition.log.last_stable_offset();
     if !has_news && request.wait_ms > 0 {
         let (waiter, woken) = FetchWaiter::once();
-        partition.watch(waiter);
+        partition.watch(waiter, ReadableEnd::LastStableOffset);
         drop(partition);
         let wait = Duration::from_millis(request.wait_ms.unsigned_abs().into()).min(WAIT_MAX);
         let _woken_or_late = reactor::timeout(wait, woken).await;

@@ -435,8 +435,8 @@ async fn topics(shard: &Rc<Shard>, out: &mut Snapshot) {
         let values = [
             metrics.bytes_in.get(),
             metrics.messages_in.get(),
-            metrics.bytes_out.get(),
-            metrics.messages_out.get(),
+            metrics.sent.bytes(),
+            metrics.sent.records(),
             0,
         ];
         sums.insert(topic, values);

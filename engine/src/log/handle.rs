@@ -220,20 +220,20 @@ impl Log {
         state.read(Prefer::Memory, span, read_from)
     }
 
-    /// [`Log::read_within`] with a choice of the source. Returns at least one batch, if there is any.
+    /// [`Log::read_within`] with a choice of the source.
     pub fn read_preferring(
         &self,
         prefer: Prefer,
         read_from: ReadFrom,
-        from: Offset,
+        offsets: std::ops::Range<Offset>,
         max_bytes: u32,
-        below: Offset,
+        at_least_one: bool,
     ) -> Result<ReadSlice, ReadError> {
         let span = Span {
-            from,
+            from: offsets.start,
             max_bytes,
-            below,
-            at_least_one: true,
+            below: offsets.end,
+            at_least_one,
         };
         self.inner.state.borrow_mut().read(prefer, span, read_from)
     }

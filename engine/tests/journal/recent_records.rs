@@ -576,7 +576,7 @@ fn a_reader_that_must_keep_no_memory_gets_the_same_records_from_the_files() {
         fill(&log, 60).await;
         let (mut from, mut read) = (Offset(0), Vec::new());
         while from < Offset(60) {
-            let slice = log.read_preferring(Prefer::File, ReadFrom::Disk, from, u32::MAX, Offset(60));
+            let slice = log.read_preferring(Prefer::File, ReadFrom::Disk, from..Offset(60), u32::MAX, true);
             let slice = slice.expect("a read");
             assert!(matches!(slice.pieces[..], [SendChunk::File { .. }]));
             read.extend_from_slice(&SendChunk::gather(&slice.pieces).await.expect("bytes"));
@@ -586,7 +586,7 @@ fn a_reader_that_must_keep_no_memory_gets_the_same_records_from_the_files() {
         assert!(bytes(&log) == read, "the files have other bytes than memory has");
 
         append(&log, batch(1, 100, None));
-        let unwritten = log.read_preferring(Prefer::File, ReadFrom::Disk, from, u32::MAX, Offset(61));
+        let unwritten = log.read_preferring(Prefer::File, ReadFrom::Disk, from..Offset(61), u32::MAX, true);
         assert!(matches!(
             unwritten.expect("a read").pieces[..],
             [SendChunk::Bytes(_)]

@@ -5,6 +5,7 @@ import struct
 
 from broker import TARGET, free_port
 from cluster import STEADY, Cluster
+from storage import metric
 from suite import Skip, wait_until
 from wire import (
     API_VERSIONS,
@@ -13,6 +14,7 @@ from wire import (
     Wire,
     batch,
     batches,
+    fetch_body,
     int8,
     int16,
     int32,
@@ -64,6 +66,16 @@ def backlog(t):
             pass
         else:
             raise AssertionError("the fetch was answered")
+    with t.case("a read is cut to the room in the response, and counts as far as it is sent"), Wire(broker.address) as wire:
+        assert wire.create_topic("room", partitions=3) == 0
+        for partition in [0] + [1] * 5 + [2] * 5:
+            wait_until(lambda partition=partition: wire.produce("room", partition, one_record(3000))[0] == 0, "a leader")
+        names = ["topic_bytes_out_total", "topic_messages_out_total"]
+        before = [metric(broker, name) for name in names] if TARGET == "ringlog" else None
+        response = wire.call(FETCH, 4, fetch_body("room", [0, 1, 2], 0, FOREVER_MS, min_bytes=5000, max_bytes=10_000))
+        assert response.count(b"x" * 3000) == 3
+        if before:
+            assert [metric(broker, name) for name in names] == [before[0] + 3 * len(one_record(3000)), before[1] + 3]
 
 
 def answers(host, port):

@@ -71,6 +71,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let bounds = FetchBounds {
         min_bytes: request.min_bytes,
         max_bytes: u32::try_from(request.max_bytes).unwrap_or(0).min(limit),
+        at_least_one: true,
         max_wait: Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0)),
         read_committed: request.isolation_level == READ_COMMITTED,
         // Consumers wait for records. The console, which only looks at some, does not.

@@ -9,7 +9,7 @@ use engine::log::ReadFrom;
 use metadata::image::{ClusterImage, TopicImage};
 use node::access::RequestContext;
 use reactor::Instant;
-use shard::fetch::division::divide;
+use shard::fetch::division::{Cut, divide};
 use shard::fetch::read::{FetchBounds, FetchSpec, PartitionRead, read_here};
 use shard::fetch::session::Plan;
 use shard::fetch::subscription::{Conditions, REFRESH_MAX, Subscription, TopicRef};
@@ -25,8 +25,9 @@ const FROM_FOLLOWERS_SINCE: i16 = 11;
 /// A fetch that finds no memory to wait in is answered at once. The next one of its client begins after this time.
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
-/// Reads the partitions that are not current. If they have less than `min_bytes` and no result is urgent, waits up to `max_wait` for more,
-/// and reads again. The results are for [`Subscription::respond`]. They have at most `max_bytes`, unless the first batch is larger.
+/// Reads the partitions that are not current. If they have less than `min_bytes` and no result is urgent, waits up to `max_wait` for more.
+/// A signal may promise more bytes than there are, so only a read ends the wait. The results are for [`Subscription::respond`]. They have
+/// at most `max_bytes`, unless the first batch is larger.
 ///
 /// A fetch that would be empty while a download runs waits for it, up to `remote.fetch.max.wait.ms` after its start (KIP-1018).
 /// Otherwise a client that does not want to wait for new records would poll for old ones.
@@ -47,8 +48,8 @@ pub async fn read(
         if subscription.partition_count() == 0 || reads.iter().any(PartitionRead::is_urgent) {
             break reads;
         }
-        // Only one wait is for `min_bytes`: two partitions may have enough together while only one fits into `max_bytes`.
-        if found_bytes >= std::mem::take(&mut wanted_bytes) {
+        if found_bytes >= wanted_bytes || now >= deadline {
+            wanted_bytes = 0;
             let is_loading = found_bytes == 0 && reads.iter().any(PartitionRead::is_loading);
             if !is_loading || !std::mem::take(&mut may_await_download) {
                 break reads;
@@ -73,6 +74,9 @@ pub async fn read(
         idle.end().await;
         now = reactor::now();
     };
+    if let Some(cut) = divide(&mut reads, bounds.max_bytes) {
+        Box::pin(read_again(shard, context, subscription, bounds, cut, &mut reads)).await?;
+    }
     let withheld = reads.iter_mut().filter(|read| read.is_withheld);
     withheld.for_each(PartitionRead::withhold);
     Ok(reads)
@@ -126,16 +130,10 @@ async fn read_once(
         read_committed: bounds.read_committed,
         rack: bounds.rack.clone(),
     };
-    let locate_partition = match context.api_version {
-        FROM_FOLLOWERS_SINCE.. => locate::replicated_here,
-        _ => locate::led_here,
-    };
     subscription.select(
         conditions,
         wanted_bytes,
-        |topic, index, spec, waiter| match locate_topic(context, &image, topic)
-            .and_then(|topic| locate_partition(shard, topic, index))
-        {
+        |topic, index, spec, waiter| match locate_partition(shard, context, &image, topic, index) {
             Ok(key) => items.push((key, (spec, bounds.clone(), waiter))),
             Err(code) => refused.push((items.len() + refused.len(), code)),
         },
@@ -156,8 +154,55 @@ async fn read_once(
     // A log must not close between two refreshes.
     let refresh_max = REFRESH_MAX.min(Duration::from_millis(shard.node.config.log.idle_ms / 2));
     subscription.note_reads(now, &reads, refresh_max);
-    divide(&mut reads, bounds.max_bytes);
     Ok(reads)
+}
+
+/// Fills the room that is left in a response with the first batches of a read that was too large for it.
+async fn read_again(
+    shard: &Rc<Shard>,
+    context: &RequestContext,
+    subscription: &Subscription,
+    bounds: &FetchBounds,
+    cut: Cut,
+    reads: &mut [PartitionRead],
+) -> Result<(), ShardGone> {
+    let located = subscription
+        .selected(cut.position)
+        .and_then(|(topic, index, spec)| {
+            Some((
+                locate_partition(shard, context, &shard.image(), topic, index).ok()?,
+                spec,
+            ))
+        });
+    let Some((key, spec)) = located else {
+        return Ok(());
+    };
+    let bounds = FetchBounds {
+        max_bytes: cut.max_bytes,
+        at_least_one: false,
+        ..bounds.clone()
+    };
+    let items = vec![(key, (spec, bounds, FetchWaiter::once().0))];
+    // Meanwhile, the records may have moved to the bucket, whose reads return at least one batch.
+    let read = scatter(shard, items, read_partition).await?.pop();
+    if let Some(read) = read.filter(|read| read.bytes <= cut.max_bytes) {
+        reads[cut.position] = read;
+    }
+    Ok(())
+}
+
+fn locate_partition(
+    shard: &Shard,
+    context: &RequestContext,
+    image: &ClusterImage,
+    topic: &TopicRef,
+    index: i32,
+) -> Result<TopicIdPartition, ErrorCode> {
+    let topic = locate_topic(context, image, topic)?;
+    match context.api_version {
+        FROM_FOLLOWERS_SINCE.. => locate::replicated_here(shard, topic, index),
+        _ => locate::led_here(shard, topic, index),
+    }
 }
 
 type Ask = (FetchSpec, FetchBounds, Arc<FetchWaiter>);

@@ -58,7 +58,8 @@ impl Allowance {
                 !fits
             };
             if let Some(count) = read.records.iter().position(exceeds) {
-                read.keep_chunks(count);
+                let kept_bytes: usize = read.records[..count].iter().map(SendChunk::len).sum();
+                read.keep_bytes(kept_bytes as u32); // less than before
                 has_cut = true;
             }
         }

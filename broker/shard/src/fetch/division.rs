@@ -9,22 +9,24 @@ use reactor::SendChunk;
 
 use super::read::PartitionRead;
 
+/// A local read that has lost its records. Only its shard can find the end of a batch in a file, so it reads again with this limit.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Cut {
+    pub position: usize,
+    pub max_bytes: u32,
+}
+
 /// Removes the records that do not fit. They wait for the next fetch.
-pub fn divide(reads: &mut [PartitionRead], max_bytes: u32) {
+pub fn divide(reads: &mut [PartitionRead], max_bytes: u32) -> Option<Cut> {
     if reads.iter().map(|read| u64::from(read.bytes)).sum::<u64>() <= max_bytes.into() {
-        return;
+        return None;
     }
     let bytes_of = |reads: &[PartitionRead], is_remote: bool| {
         let own = reads.iter().filter(|read| read.remote.is_some() == is_remote);
         own.fold(0, |sum: u32, read| sum.saturating_add(read.bytes))
     };
-    let first = reads
-        .iter()
-        .position(|read| read.bytes > 0)
-        .unwrap_or(reads.len());
-    let Some((first, others)) = reads[first..].split_first_mut() else {
-        return;
-    };
+    let first_position = reads.iter().position(|read| read.bytes > 0)?;
+    let (first, others) = reads[first_position..].split_first_mut()?;
     let mut remote_share = max_bytes / 2;
     if first.remote.is_some() {
         let room = max_bytes - bytes_of(others, false).min(max_bytes / 2);
@@ -33,16 +35,25 @@ pub fn divide(reads: &mut [PartitionRead], max_bytes: u32) {
     }
     let mut left = max_bytes.saturating_sub(first.bytes);
     let kept = bytes_of(others, true).min(remote_share);
-    for read in others.iter_mut().filter(|read| read.remote.is_none()) {
-        if read.bytes > left.saturating_sub(kept) {
-            read.remove_records();
+    let mut cut = None;
+    for (position, read) in (first_position + 1..).zip(others.iter_mut()) {
+        let room = left.saturating_sub(kept);
+        if read.remote.is_none() {
+            left -= read.bytes.min(room);
         }
-        left -= read.bytes;
+        if read.remote.is_none() && read.bytes > room {
+            read.remove_records();
+            cut = cut.or((room > 0).then_some(Cut {
+                position,
+                max_bytes: room,
+            }));
+        }
     }
     for read in others.iter_mut().filter(|read| read.remote.is_some()) {
         shorten(read, left, left);
         left -= read.bytes;
     }
+    cut
 }
 
 /// Keeps the batches that fit into `max_bytes`. The first one may have `first_max_bytes`. Remote records are in memory, so this reads no
@@ -51,28 +62,23 @@ fn shorten(read: &mut PartitionRead, max_bytes: u32, first_max_bytes: u32) {
     if read.bytes <= max_bytes {
         return;
     }
-    let (mut kept_bytes, mut kept_count) = (0, 0);
-    for piece in &mut read.records {
-        let SendChunk::Bytes(piece) = piece else { break };
-        let before = kept_bytes;
-        for batch in Batches::new(piece).map_while(Result::ok) {
-            let limit = if kept_bytes == 0 {
-                first_max_bytes
-            } else {
-                max_bytes
-            };
-            if kept_bytes + batch.size_bytes() > limit as usize {
-                break;
-            }
-            kept_bytes += batch.size_bytes();
-        }
-        kept_count += usize::from(kept_bytes > before);
-        if kept_bytes - before < piece.len() {
-            piece.truncate(kept_bytes - before);
+    let pieces = read.records.iter().map_while(|piece| match piece {
+        SendChunk::Bytes(piece) => Some(Batches::new(piece)),
+        SendChunk::File { .. } => None,
+    });
+    let mut kept_bytes = 0;
+    for batch in pieces.flatten().map_while(Result::ok) {
+        let limit = if kept_bytes == 0 {
+            first_max_bytes
+        } else {
+            max_bytes
+        };
+        if kept_bytes + batch.size_bytes() > limit as usize {
             break;
         }
+        kept_bytes += batch.size_bytes();
     }
-    read.keep_chunks(kept_count);
+    read.keep_bytes(kept_bytes as u32); // at most `read.bytes`
 }
 
 #[cfg(test)]
@@ -102,14 +108,16 @@ mod tests {
             ..PartitionRead::refused(ErrorCode::None)
         };
         let mut reads: Vec<_> = counts.iter().map(read).collect();
-        divide(&mut reads, max_count * size);
+        if let Some(cut) = divide(&mut reads, max_count * size) {
+            reads[cut.position].bytes = cut.max_bytes;
+        }
         reads.iter().map(|read| read.bytes / size).collect()
     }
 
     /// Breaks in production: a response exceeds the client's buffer, or a large batch is never delivered.
     #[test]
     fn only_the_first_batch_exceeds_the_limit() {
-        assert_eq!(divided(&[0, 6, 6, 4], 10), [0, 6, 0, 4]);
+        assert_eq!(divided(&[0, 6, 6, 4], 10), [0, 6, 4, 0]);
         assert_eq!(divided(&[0, 12, 1, -1], 10), [0, 12, 0, 0]);
         assert_eq!(divided(&[-1, -1, 1], 0), [1, 0, 0]);
         assert_eq!(divided(&[-6, -6, -6], 10), [6, 4, 0]);
@@ -120,6 +128,6 @@ mod tests {
     fn both_tiers_get_their_share() {
         assert_eq!(divided(&[-10, -10, 1], 10), [9, 0, 1]);
         assert_eq!(divided(&[-3, -10, 1], 10), [3, 6, 1]);
-        assert_eq!(divided(&[2, 2, 2, 2, 2, -10], 10), [2, 2, 0, 0, 0, 6]);
+        assert_eq!(divided(&[2, 2, 2, 2, 2, -10], 10), [2, 2, 1, 0, 0, 5]);
     }
 }

@@ -1,8 +1,10 @@
 //! Reads one partition for a fetch.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::batch::BatchHeader;
 use engine::log::{AbortedTransaction, Absent, Prefer, ReadError, ReadFrom, ReadSlice, ReaderId};
 use engine::planted::{self, Bug};
 use net::fetch::FetchPartition;
@@ -11,13 +13,15 @@ use reactor::SendChunk;
 use types::{ErrorCode, LeaderEpoch, Offset};
 
 use crate::fetch::remote::{self, RemoteRead, RemoteTier};
-use crate::partition::{FetchWaiter, Partition, check_leader_epoch};
+use crate::partition::{FetchWaiter, Partition, ReadableEnd, SentOfPartition, check_leader_epoch};
 
 /// The limits of a whole fetch.
 #[derive(Clone, Debug)]
 pub struct FetchBounds {
     pub min_bytes: i32,
     pub max_bytes: u32,
+    /// The first batch may exceed the limits. Otherwise a large one would never be delivered.
+    pub at_least_one: bool,
     pub max_wait: Duration,
     pub read_committed: bool,
     pub reader: ReaderId,
@@ -77,6 +81,8 @@ pub struct PartitionRead {
     pub log_start_offset: i64,
     pub records: Vec<SendChunk>,
     pub bytes: u32,
+    /// For a consumer: the offsets of `records`, and where they count when they are sent.
+    pub counted: Option<(Range<i64>, Arc<SentOfPartition>)>,
     /// For a follower: see [`net::fetch::FetchPartitionResponse::growth_bytes`].
     pub growth_bytes: u32,
     /// For a follower: see [`net::fetch::FetchPartitionResponse::purge`].
@@ -137,6 +143,7 @@ impl PartitionRead {
             log_start_offset: -1,
             records: Vec::new(),
             bytes: 0,
+            counted: None,
             aborted: Vec::new(),
             preferred_replica: None,
             diverging: None,
@@ -166,13 +173,29 @@ impl PartitionRead {
         self.bytes = 0;
     }
 
-    /// The client gets the first chunks of the records, and the others later.
-    pub fn keep_chunks(&mut self, count: usize) {
-        if count == 0 {
+    /// The client gets the first `bytes` of the records, and the others later. Those must begin with a batch in memory.
+    pub fn keep_bytes(&mut self, bytes: u32) {
+        if bytes == 0 {
             return self.remove_records();
         }
-        self.records.truncate(count);
-        self.bytes = self.records.iter().map(SendChunk::len).sum::<usize>() as u32; // less than before
+        let (mut left, mut kept_count) = (bytes as usize, 0);
+        for chunk in &mut self.records {
+            kept_count += usize::from(left > 0);
+            if let SendChunk::Bytes(batches) = chunk
+                && left < batches.len()
+            {
+                if let Some((header, (offsets, _))) =
+                    BatchHeader::peek(&batches[left..]).zip(self.counted.as_mut())
+                {
+                    offsets.end = header.base_offset().0;
+                }
+                batches.truncate(left);
+                break;
+            }
+            left = left.saturating_sub(chunk.len());
+        }
+        self.records.truncate(kept_count);
+        self.bytes = bytes;
     }
 
     /// Whether the client should get the result now instead of after `max_wait`. A backlog does not wait for `min_bytes`: whole batches
@@ -183,6 +206,11 @@ impl PartitionRead {
             || self.diverging.is_some()
             || self.preferred_replica.is_some()
             || ((self.has_backlog || self.remote.is_some()) && self.bytes > 0)
+    }
+
+    fn take_records(&mut self, partition: &Partition, from: Offset, slice: ReadSlice) {
+        self.counted = (slice.bytes > 0).then(|| (from.0..slice.next_offset.0, partition.sent.clone()));
+        (self.records, self.bytes) = (slice.pieces, slice.bytes);
     }
 
     pub(super) fn log_end(&self) -> Option<LogEnd> {
@@ -198,12 +226,14 @@ impl PartitionRead {
         matches!(self.remote, Some(RemoteState::Loading))
     }
 
-    /// Counts remote records as sent, and prepares them for that. Call it when no more records are removed.
+    /// Counts the records as sent, and prepares them for that. Call it when no more records are removed.
     #[inline]
     pub fn hand_out(&mut self) {
-        if let Some(RemoteState::Read { counters, needs_copy }) = &self.remote
-            && self.bytes > 0
-        {
+        let Some((offsets, sent)) = self.counted.take().filter(|_| self.bytes > 0) else {
+            return;
+        };
+        sent.count(self.bytes, offsets.end - offsets.start);
+        if let Some(RemoteState::Read { counters, needs_copy }) = &self.remote {
             remote::count_sent(counters, self.bytes);
             if *needs_copy {
                 remote::copy(&mut self.records);
@@ -245,18 +275,16 @@ pub fn read_here(
         read.preferred_replica = closer;
         return Ok(read);
     }
-    let below = if bounds.read_committed {
-        log.last_stable_offset()
-    } else if planted::is(Bug::ReadPastHighWatermark) {
-        log.end_offset()
-    } else {
-        log.high_watermark()
+    let (below, end) = match bounds.read_committed {
+        true => (log.last_stable_offset(), ReadableEnd::LastStableOffset),
+        false if planted::is(Bug::ReadPastHighWatermark) => (log.end_offset(), ReadableEnd::HighWatermark),
+        false => (log.high_watermark(), ReadableEnd::HighWatermark),
     };
     let max_bytes = bounds.max_bytes.min(u32::try_from(spec.max_bytes).unwrap_or(0));
     let mut from = Offset(spec.fetch_offset);
     if is_unsettled(partition, from) {
         read.is_withheld = true;
-        partition.watch(waiter);
+        partition.watch(waiter, end);
         return Ok(read);
     }
     if let Some(tier) = tier {
@@ -268,8 +296,7 @@ pub fn read_here(
                 return Ok(read);
             }
             Ok(RemoteRead::Records(records)) => {
-                partition.count_sent(from, &records.slice);
-                (read.records, read.bytes) = (records.slice.pieces, records.slice.bytes);
+                read.take_records(partition, from, records.slice);
                 read.remote = Some(RemoteState::Read {
                     counters: tier.counters,
                     needs_copy: records.needs_copy,
@@ -278,7 +305,7 @@ pub fn read_here(
                     read.aborted = records.aborted;
                 }
                 if read.bytes == 0 {
-                    partition.watch(waiter);
+                    partition.watch(waiter, end);
                 }
                 return Ok(read);
             }
@@ -291,8 +318,14 @@ pub fn read_here(
             }
         }
     }
-    let slice = partition
-        .read(bounds.prefer, read_from, from, max_bytes, below)
+    let slice = log
+        .read_preferring(
+            bounds.prefer,
+            read_from,
+            from..below,
+            max_bytes,
+            bounds.at_least_one,
+        )
         .and_then(|slice| {
             log.note_read(&bounds.reader, from..slice.next_offset);
             let aborted = if bounds.read_committed && slice.bytes > 0 {
@@ -303,27 +336,22 @@ pub fn read_here(
             Ok((slice, aborted))
         });
     match slice {
-        Ok((
-            ReadSlice {
-                pieces,
-                bytes,
-                next_offset,
-            },
-            aborted,
-        )) => {
+        Ok((slice, aborted)) => {
+            let next_offset = slice.next_offset;
             read.has_backlog = next_offset < below;
-            read.records = pieces;
-            read.bytes = bytes;
+            read.take_records(partition, from, slice);
             read.aborted = aborted;
             let is_at_end = !read.has_backlog && !is_unsettled(partition, next_offset);
             read.watched_from = is_at_end.then_some(next_offset.0);
             if !read.is_urgent() {
-                partition.watch(waiter);
+                partition.watch(waiter, end);
             }
         }
         Err(ReadError::Absent(absent)) => return Err(absent),
         // The consumer has read further on the source. With an error, it would reset its position.
-        Err(ReadError::OffsetOutOfRange { .. }) if partition.lags_behind(from) => partition.watch(waiter),
+        Err(ReadError::OffsetOutOfRange { .. }) if partition.lags_behind(from) => {
+            partition.watch(waiter, end)
+        }
         Err(ReadError::OffsetOutOfRange { .. }) => read.code = ErrorCode::OffsetOutOfRange,
         Err(error) => {
             tracing::error!(topic = %partition.topic, partition = partition.id.partition.0, %error, "cannot read records");

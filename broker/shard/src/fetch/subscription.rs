@@ -271,6 +271,12 @@ impl Subscription {
         }
     }
 
+    /// The partition at this position of the last [`Subscription::select`].
+    pub fn selected(&self, position: usize) -> Option<(&TopicRef, i32, FetchSpec)> {
+        let entry = self.entries[*self.selected.get(position)?].as_ref()?;
+        Some((&entry.topic, entry.partition, entry.spec))
+    }
+
     /// Takes the results for the last [`Subscription::select`], in its order.
     pub fn note_reads(&mut self, now: Instant, reads: &[PartitionRead], refresh_max: Duration) {
         for (index, read) in self.selected.iter().zip(reads) {

@@ -71,7 +71,8 @@ impl Partition {
     /// Counts a batch that ends at `end`, and offers it to the followers.
     #[inline]
     pub(super) fn appended_as_leader(&self, end: Offset, size: usize, record_count: i32) {
-        self.unreadable.borrow_mut().push_back((end, size as i64));
+        let offsets = Offset(end.0 - i64::from(record_count))..end;
+        self.unreadable.borrow_mut().push(offsets, size);
         add(&self.bytes_in, size as u64);
         add(&self.metrics.bytes_in, size as u64);
         add(
@@ -96,12 +97,12 @@ impl Partition {
             return None;
         }
         self.forget_foreign_producers_before(&batch);
-        let size = batch.len() as i64;
+        let (start, size) = (self.log.end_offset(), batch.len());
         let appended = self.log.append_as_follower(batch, Timestamp(reactor::wall_ms()));
         if let Ok(appended) = &appended {
             self.unreadable
                 .borrow_mut()
-                .push_back((appended.commit_offset(), size));
+                .push(start..appended.commit_offset(), size);
         }
         Some(appended)
     }
@@ -129,7 +130,7 @@ impl Partition {
     /// Updates the partition after its log was truncated. Of leaders, only a mirror with an empty log does that.
     pub fn after_truncation(&self) {
         let end = self.log.end_offset();
-        self.unreadable.borrow_mut().retain(|(to, _)| *to <= end);
+        self.unreadable.borrow_mut().truncate(end);
         if self.leads() {
             let (now, ends) = (reactor::now(), self.ends());
             self.as_leader(|leader| leader.handle_start_over(now, ends));

@@ -1,15 +1,16 @@
-//! Makes appended records visible: commit, high watermark, reads, and waiting fetches.
+//! Makes appended records visible: commit, high watermark, and waiting fetches.
 
 use std::rc::Rc;
 use std::sync::Arc;
 
 use engine::journal::Backlog;
-use engine::log::{DiskFault, Prefer, ReadError, ReadFrom, ReadSlice};
+use engine::log::DiskFault;
 use types::Offset;
 
-use super::partition::{Partition, add};
-use super::purgatory::FetchWaiter;
+use super::partition::Partition;
+use super::purgatory::{FetchWaiter, ReadableEnd};
 use super::role::Role;
+use super::signal::Signal;
 
 impl Partition {
     /// Waits until everything below `up_to` is on stable storage, then makes it visible to consumers.
@@ -61,58 +62,31 @@ impl Partition {
 
     /// Makes everything below `committed` readable. Wakes the fetches and producers that waited for it.
     pub(super) fn move_high_watermark(&self, committed: Offset) {
-        if committed <= self.log.high_watermark() {
+        let known = self.log.high_watermark();
+        if committed <= known {
             return;
         }
+        let stable = self.log.last_stable_offset();
         self.log.set_high_watermark(committed);
         // In the same step, so that nobody reads records that a mirror's source has deleted.
         self.advance_to_source_start();
-        let mut readable = 0;
-        let mut unreadable = self.unreadable.borrow_mut();
-        while let Some((end, bytes)) = unreadable.front()
-            && *end <= committed
-        {
-            readable += bytes.unsigned_abs();
-            unreadable.pop_front();
-        }
-        drop(unreadable);
-        self.watchers.borrow_mut().readable(readable);
+        let bytes = self.unreadable.borrow_mut().take(known..committed);
+        let stable_bytes = match () {
+            () if self.log.last_stable_offset() == stable => 0,
+            () if stable == known => bytes,
+            () => Signal::URGENT, // a transaction has ended, whose size nobody has kept
+        };
+        self.watchers.borrow_mut().readable(bytes, stable_bytes);
         self.acknowledgements.reached(committed);
         for follower in &*self.followers.borrow() {
             follower.watermarks_changed(&self.id);
         }
     }
 
-    /// Reads whole batches below `below`, at least one if there is any. The bytes count as sent.
-    pub fn read(
-        &self,
-        prefer: Prefer,
-        read_from: ReadFrom,
-        from: Offset,
-        max_bytes: u32,
-        below: Offset,
-    ) -> Result<ReadSlice, ReadError> {
-        let slice = self
-            .log
-            .read_preferring(prefer, read_from, from, max_bytes, below)?;
-        self.count_sent(from, &slice);
-        Ok(slice)
-    }
-
-    /// Counts the records of a read, from offset `from` on, as sent to a consumer.
-    pub fn count_sent(&self, from: Offset, slice: &ReadSlice) {
-        add(&self.bytes_out, u64::from(slice.bytes));
-        add(&self.metrics.bytes_out, u64::from(slice.bytes));
-        add(
-            &self.metrics.messages_out,
-            u64::try_from(slice.next_offset.0 - from.0).unwrap_or(0),
-        );
-    }
-
     /// Registers a fetch that found too few records. It learns of every byte that becomes readable from now
     /// on.
-    pub fn watch(&self, waiter: Arc<FetchWaiter>) {
-        self.watchers.borrow_mut().watch(waiter);
+    pub fn watch(&self, waiter: Arc<FetchWaiter>, end: ReadableEnd) {
+        self.watchers.borrow_mut().watch(waiter, end);
     }
 
     /// Registers a fetch that waits for the bucket. It learns only of a new leader, a deleted topic or a new log start.

@@ -5,7 +5,6 @@
 //! storage, here and there) -> high watermark advances -> waiting fetches read -> the producer is answered.
 
 use std::cell::{Cell, RefCell};
-use std::collections::VecDeque;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -27,7 +26,9 @@ use super::page_reads::PageReads;
 use super::purgatory::Watchers;
 use super::role::Role;
 use super::schema_queues::SchemaQueues;
+use super::sent::{Sent, SentOfPartition};
 use super::transaction_queues::TransactionQueues;
+use super::unreadable::Unreadable;
 use super::usage::{Extent, Usage};
 
 /// Metrics per topic and shard.
@@ -35,17 +36,16 @@ use super::usage::{Extent, Usage};
 pub struct TopicMetrics {
     pub bytes_in: Cell<u64>,
     pub messages_in: Cell<u64>,
-    pub bytes_out: Cell<u64>,
-    pub messages_out: Cell<u64>,
+    pub sent: Arc<Sent>,
 }
 
 impl TopicMetrics {
     pub fn traffic(&self) -> Traffic {
         Traffic {
             bytes_in: self.bytes_in.get(),
-            bytes_out: self.bytes_out.get(),
+            bytes_out: self.sent.bytes(),
             records_in: self.messages_in.get(),
-            records_out: self.messages_out.get(),
+            records_out: self.sent.records(),
         }
     }
 }
@@ -57,7 +57,7 @@ pub struct Partition {
     pub log: Log,
     pub(super) metrics: Rc<TopicMetrics>,
     pub(super) bytes_in: Cell<u64>,
-    pub(super) bytes_out: Cell<u64>,
+    pub sent: Arc<SentOfPartition>,
     pub(super) dir: DirIndex,
     pub(super) leader_epoch: Cell<i32>,
     pub(super) config: RefCell<Arc<TopicConfig>>,
@@ -71,9 +71,7 @@ pub struct Partition {
     pub is_beyond_repair: Cell<bool>,
     pub(super) watchers: RefCell<Watchers>,
     pub(super) page_reads: PageReads,
-    /// End offset and size of appends above the high watermark, oldest first. Bounded by the requests in
-    /// flight.
-    pub(super) unreadable: RefCell<VecDeque<(Offset, i64)>>,
+    pub(super) unreadable: RefCell<Unreadable>,
     pub(super) max_decompressed_bytes: usize,
     /// Records of `acks=0` that wait for their commit to begin. `None` while no task commits such records.
     pub(super) unawaited: RefCell<Option<Backlog>>,
@@ -138,7 +136,7 @@ impl Partition {
             log,
             metrics: Rc::default(),
             bytes_in: Cell::new(0),
-            bytes_out: Cell::new(0),
+            sent: Arc::default(),
             dir: DirIndex::FIRST,
             leader_epoch: Cell::new(-1),
             config: RefCell::new(config),
@@ -224,7 +222,12 @@ impl Partition {
     }
 
     pub fn with_metrics(self, metrics: Rc<TopicMetrics>) -> Partition {
-        Partition { metrics, ..self }
+        let sent = Arc::new(SentOfPartition::new(metrics.sent.clone()));
+        Partition {
+            metrics,
+            sent,
+            ..self
+        }
     }
 
     /// With `clean`, the files are as [`Log::close`] left them. They need no closing unless the log changes.
@@ -255,7 +258,7 @@ impl Partition {
 
     /// Bytes that the replica has sent to consumers, since its log was opened.
     pub fn bytes_out(&self) -> u64 {
-        self.bytes_out.get()
+        self.sent.bytes()
     }
 
     pub(crate) fn is_leader_throttled(&self, own: BrokerId) -> bool {

@@ -37,34 +37,48 @@ impl std::task::Wake for FetchWaiter {
     }
 }
 
+/// The offset below which a reader may read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReadableEnd {
+    HighWatermark,
+    /// For `read_committed`.
+    LastStableOffset,
+}
+
 /// The waiters of one partition.
 #[derive(Default)]
 pub struct Watchers {
-    waiters: Vec<Weak<FetchWaiter>>,
+    waiters: Vec<(Weak<FetchWaiter>, ReadableEnd)>,
     /// Fetches that wait for a download from the bucket. New records do not wake them.
-    downloading: Vec<Weak<FetchWaiter>>,
+    downloading: Vec<(Weak<FetchWaiter>, ReadableEnd)>,
 }
 
 impl Watchers {
-    pub fn watch(&mut self, waiter: Arc<FetchWaiter>) {
-        push(&mut self.waiters, &waiter);
+    pub fn watch(&mut self, waiter: Arc<FetchWaiter>, end: ReadableEnd) {
+        push(&mut self.waiters, &waiter, end);
     }
 
     /// Only [`Watchers::fire_all`] wakes this fetch.
     pub fn watch_during_download(&mut self, waiter: Arc<FetchWaiter>) {
-        push(&mut self.downloading, &waiter);
+        push(&mut self.downloading, &waiter, ReadableEnd::HighWatermark);
     }
 
-    /// The high watermark has risen, and `bytes` have become readable. Only the waiters that need more stay.
-    pub fn readable(&mut self, bytes: u64) {
-        self.waiters
-            .retain(|waiter| waiter.upgrade().is_some_and(|waiter| waiter.raise(bytes)));
+    /// The high watermark has risen by at most `bytes`, and the last stable offset by at most `stable_bytes`. Only the waiters that need
+    /// more stay.
+    pub fn readable(&mut self, bytes: u64, stable_bytes: u64) {
+        self.waiters.retain(|(waiter, end)| {
+            let bytes = match end {
+                ReadableEnd::HighWatermark => bytes,
+                ReadableEnd::LastStableOffset => stable_bytes,
+            };
+            waiter.upgrade().is_some_and(|waiter| waiter.raise(bytes))
+        });
     }
 
     /// The partition is closing or has failed: every fetch reads again, and finds the error.
     pub fn fire_all(&mut self) {
         let all = self.waiters.drain(..).chain(self.downloading.drain(..));
-        for waiter in all.filter_map(|waiter| waiter.upgrade()) {
+        for waiter in all.filter_map(|(waiter, _)| waiter.upgrade()) {
             waiter.raise(Signal::URGENT);
         }
     }
@@ -72,7 +86,7 @@ impl Watchers {
     /// Whether a fetch waits right now. A consumer that has paused does not count.
     pub fn has_waiting_fetch(&self) -> bool {
         let all = self.waiters.iter().chain(&self.downloading);
-        all.filter_map(Weak::upgrade)
+        all.filter_map(|(waiter, _)| waiter.upgrade())
             .any(|waiter| waiter.signal.is_awaited())
     }
 }
@@ -85,12 +99,12 @@ impl Drop for Watchers {
 }
 
 /// Removes the dropped waiters before the list grows.
-fn push(waiters: &mut Vec<Weak<FetchWaiter>>, waiter: &Arc<FetchWaiter>) {
+fn push(waiters: &mut Vec<(Weak<FetchWaiter>, ReadableEnd)>, waiter: &Arc<FetchWaiter>, end: ReadableEnd) {
     if waiters.len() == waiters.capacity() {
-        waiters.retain(|waiter| waiter.strong_count() > 0);
+        waiters.retain(|(waiter, _)| waiter.strong_count() > 0);
         waiters.reserve_exact(waiters.len() + 1);
     }
-    waiters.push(Arc::downgrade(waiter));
+    waiters.push((Arc::downgrade(waiter), end));
 }
 
 #[cfg(test)]
@@ -106,14 +120,15 @@ mod tests {
         signal.take(100, drop);
         let waiters = [3, 40].map(|source| FetchWaiter::new(signal.clone(), source));
         let (mut one, mut other) = (Watchers::default(), Watchers::default());
-        one.watch(waiters[0].clone());
-        other.watch(waiters[1].clone());
-        one.readable(30);
-        one.readable(30);
+        one.watch(waiters[0].clone(), ReadableEnd::HighWatermark);
+        other.watch(waiters[1].clone(), ReadableEnd::LastStableOffset);
+        one.readable(30, 0);
+        one.readable(30, 0);
+        other.readable(500, 0);
         assert!(signal.wait().now_or_never().is_none());
-        other.readable(40);
+        other.readable(1, 40);
         assert!(signal.wait().now_or_never().is_some());
-        one.readable(1);
+        one.readable(1, 1);
         assert!(one.waiters.is_empty() && other.waiters.is_empty());
         let mut changed = Vec::new();
         signal.take(0, |source| changed.push(source));
@@ -127,7 +142,7 @@ mod tests {
         let (waiter, woken) = FetchWaiter::once();
         let (mut watchers, mut woken) = (Watchers::default(), Box::pin(woken));
         watchers.watch_during_download(waiter);
-        watchers.readable(100);
+        watchers.readable(100, 100);
         assert!(!watchers.has_waiting_fetch());
         assert!(woken.as_mut().now_or_never().is_none() && watchers.has_waiting_fetch());
         drop(watchers);
@@ -141,7 +156,7 @@ mod tests {
         for _ in 0..10_000 {
             let (waiter, _woken) = FetchWaiter::once();
             idle.watch_during_download(waiter.clone());
-            idle.watch(waiter);
+            idle.watch(waiter, ReadableEnd::HighWatermark);
         }
         assert_eq!((idle.waiters.len(), idle.downloading.len()), (1, 1));
     }

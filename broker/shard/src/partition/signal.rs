@@ -24,7 +24,7 @@ impl Signal {
     /// News of this size end any wait.
     pub const URGENT: u64 = u64::MAX;
 
-    /// Adds `bytes` of news from a source. Returns whether the fetch needs more.
+    /// Adds news of at most `bytes` from a source. Returns whether the fetch needs more.
     pub fn raise(&self, source: usize, bytes: u64) -> bool {
         self.add(Some(source), bytes)
     }

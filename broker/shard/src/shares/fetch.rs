@@ -13,7 +13,7 @@ use super::aborted;
 use super::layout::Layout;
 use super::share_partition::{ShareGroupSettings, SharePartition, now};
 use super::source::{Source, SourceError};
-use crate::partition::{FetchWaiter, Partition};
+use crate::partition::{FetchWaiter, Partition, ReadableEnd};
 use crate::shard::{Shard, ShardGone, scatter};
 
 /// The limits of one fetch.
@@ -163,7 +163,7 @@ async fn read_partition(shard: Rc<Shard>, key: TopicIdPartition, (fetch, waiter)
             Ok(None) => {
                 if let Some(waiter) = waiter {
                     if share.rules.borrow().next_fetch_offset().is_some() {
-                        partition.watch(waiter.clone());
+                        partition.watch(waiter.clone(), ReadableEnd::HighWatermark);
                     }
                     share.watch(waiter);
                 }
@@ -351,7 +351,7 @@ fn acquire(
     drop(rules);
     share.counters.add_delivered(&acquired);
     if !acquired.is_empty() {
-        partition.count_sent(next.from, &next.slice);
+        partition.sent.count(next.slice.bytes, below - next.from.0);
     }
     if let Some(skipped) = skipped {
         let _stored_later = share.store(shard, skipped);

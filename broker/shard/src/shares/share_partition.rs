@@ -22,7 +22,7 @@ use super::counters::{Counters, GroupCounters, GroupUsage};
 use super::dead_letters;
 use super::sessions::SessionKey;
 use crate::coordinators::share_states;
-use crate::partition::{FetchWaiter, Partition, Watchers};
+use crate::partition::{FetchWaiter, Partition, ReadableEnd, Watchers};
 use crate::shard::Shard;
 
 /// Pause before released records are stored again, if their coordinator did not answer.
@@ -432,7 +432,9 @@ impl SharePartition {
     }
 
     pub(super) fn watch(&self, waiter: Arc<FetchWaiter>) {
-        self.watchers.borrow_mut().watch(waiter);
+        self.watchers
+            .borrow_mut()
+            .watch(waiter, ReadableEnd::HighWatermark);
     }
 }
 

@@ -41,7 +41,7 @@ impl Broker {
     fn append(&mut self, partition: i32) {
         let (end, watchers) = self.logs.entry(partition).or_default();
         *end += 1;
-        watchers.readable(1);
+        watchers.readable(1, 1);
     }
 
     fn fetch(
@@ -58,7 +58,7 @@ impl Broker {
         let subscription = &mut plan.subscription;
         subscription.select(self.conditions.clone(), 1, |_, partition, spec, waiter| {
             let (end, watchers) = self.logs.entry(partition).or_default();
-            watchers.watch(waiter);
+            watchers.watch(waiter, crate::partition::ReadableEnd::HighWatermark);
             fetched.1.push((partition, spec.fetch_offset));
             reads.push(PartitionRead {
                 high_watermark: *end,

@@ -134,6 +134,51 @@ fn one_record() -> BytesMut {
     batch.build().unwrap()
 }
 
+/// Breaks in production: behind an open transaction, a `read_committed` consumer polls as often as the producer writes, or misses the commit.
+#[test]
+fn a_fetch_wakes_only_for_records_that_its_reader_may_read() {
+    use futures_util::FutureExt;
+    use types::{ProducerEpoch, ProducerId, Sequence};
+
+    use crate::partition::marker::Marker;
+    use crate::partition::{FetchWaiter, ReadableEnd};
+
+    let temp = tempfile::tempdir().unwrap();
+    reactor::run(reactor::Config::default(), async {
+        let partition = uncompressed(temp.path()).await;
+        let (producer_id, producer_epoch) = (ProducerId(7), ProducerEpoch(0));
+        let woken_by = async |end: Offset| {
+            let waits = [ReadableEnd::HighWatermark, ReadableEnd::LastStableOffset].map(|readable| {
+                let (waiter, woken) = FetchWaiter::once();
+                partition.watch(waiter, readable);
+                woken
+            });
+            partition.commit(end).await.unwrap();
+            waits.map(|woken| woken.now_or_never().is_some())
+        };
+        let append = |batch| partition.append(batch, Origin::Client).unwrap().commit_offset();
+        assert_eq!(woken_by(append(one_record())).await, [true, true]);
+        let mut open = BatchBuilder::new(Offset(0))
+            .producer(producer_id, producer_epoch, Sequence(0))
+            .transactional();
+        open.append(Timestamp(reactor::wall_ms()), None, Some(b"value"));
+        assert_eq!(woken_by(append(open.build().unwrap())).await, [true, false]);
+        assert_eq!(woken_by(append(one_record())).await, [true, false]);
+        let marker = Marker {
+            producer_id,
+            producer_epoch,
+            coordinator_epoch: 0,
+            is_committed: true,
+            has_own_epoch: false,
+        };
+        assert_eq!(
+            woken_by(partition.append_marker(&marker).unwrap()).await,
+            [true, true]
+        );
+    })
+    .unwrap();
+}
+
 /// Breaks in production: acks=all is answered when only the leader has the record, or by a broker that no
 /// longer leads. Or producers write to a follower.
 #[test]
