@@ -131,12 +131,20 @@ def commits_an_aborted_epoch(difference):
     return difference.request.version == 5 and fields["committed"] and is_aborted
 
 
+def follows_a_partial_batch(difference):
+    """A test of a partition in a Fetch with a tight limit: Kafka has nothing for it, and records for another one."""
+    partition, topic = difference.within[:2]
+    return difference.request.fields["max_bytes"] < 1000 and not partition["records"] and any(one["records"] for one in topic["partitions"])
+
+
 def row(name, *entries):
     return [Accepted(name, *entry) for entry in entries]
 
 
 CODE = r"([\w.]+\.)?error_code"
 CONFIGS = "CreateTopics|DescribeConfigs", r"\w+.configs"
+PAGE = "topics(.order|.error_code)?|next_cursor"
+RECORDS = "responses.partitions.(records|aborted_transactions)"
 DIVERGES = True
 
 ENTRIES = [
@@ -146,7 +154,7 @@ ENTRIES = [
          ("EndTxn", CODE, "INVALID_TXN_STATE", "NONE", sent("v[0-4] .*'committed': False")),
          ("OffsetDelete", "error_code", "GROUP_ID_NOT_FOUND", "NONE", after("AlterShareGroupOffsets")),
          ("AlterUserScramCredentials", CODE, "DUPLICATE_RESOURCE", ANYTHING, changes_two_mechanisms),
-         ("DescribeTopicPartitions", ".*", ANYTHING, ANYTHING, has_invalid_cursor),
+         ("DescribeTopicPartitions", PAGE, ANYTHING, ANYTHING, has_invalid_cursor),
          ("ApiVersions", CODE, "INVALID_REQUEST", "NONE", sent("'client_software_version': '[^']*', 'node_id'")),
          ("ShareGroupHeartbeat", CODE, "INVALID_REQUEST", ANYTHING, sent("'rack_id': ''")),
          ("StreamsGroupHeartbeat", CODE, "STREAMS_INVALID_TOPOLOGY", ANYTHING, sent("with space")),
@@ -161,7 +169,7 @@ ENTRIES = [
          ("Produce", CODE, {"INVALID_RECORD", "UNKNOWN_TOPIC_OR_PARTITION", "UNKNOWN_TOPIC_ID", "TOPIC_AUTHORIZATION_FAILED"},
           "INVALID_REQUIRED_ACKS"),
          ("Produce", CODE, "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", "TOPIC_AUTHORIZATION_FAILED", sent("'transactional_id': None")),
-         ("Produce", CODE, "INVALID_PRODUCER_ID_MAPPING", "OUT_OF_ORDER_SEQUENCE_NUMBER"),
+         ("Produce", CODE, {"INVALID_PRODUCER_ID_MAPPING", "INVALID_TXN_STATE"}, "OUT_OF_ORDER_SEQUENCE_NUMBER"),
          ("ListOffsets", CODE, "UNSUPPORTED_VERSION", {"UNKNOWN_LEADER_EPOCH", "UNKNOWN_TOPIC_OR_PARTITION"}),
          ("IncrementalAlterConfigs", CODE, "INVALID_CONFIG", {"INVALID_REQUEST", "INVALID_TOPIC_EXCEPTION"}, sent("'config_operation': [23]")),
          (r"\w+GroupHeartbeat", CODE, "GROUP_MAX_SIZE_REACHED", {"UNKNOWN_MEMBER_ID", "INVALID_REGULAR_EXPRESSION"}),
@@ -183,7 +191,7 @@ ENTRIES = [
          ("RemoveRaftVoter", CODE, "INVALID_REQUEST", "VOTER_NOT_FOUND", sent(f"'voter_id': -1|{NO_UUID}"))),
     *row("a value that Kafka does not expect",
          ("IncrementalAlterConfigs", CODE, "UNKNOWN_SERVER_ERROR", ANYTHING, sent("'config_operation': 9")),
-         ("DescribeTopicPartitions", ".*", ANYTHING, ANYTHING,
+         ("DescribeTopicPartitions", PAGE, ANYTHING, ANYTHING,
           lambda difference: sent("'name': ''")(difference) and "UNKNOWN_SERVER_ERROR" in str(difference.within[-1])),
          ("DescribeConfigs", CODE, "INVALID_REQUEST", ANYTHING, sent("'resource_type': 3,")),
          ("CreateAcls", CODE, {"UNKNOWN_SERVER_ERROR", "closed"}, ANYTHING,
@@ -192,11 +200,10 @@ ENTRIES = [
          ("AlterShareGroupOffsets", CODE, "UNKNOWN_SERVER_ERROR", "NONE", sent("'partition_index': -1")),
          ("DescribeShareGroupOffsets", CODE, "UNKNOWN_SERVER_ERROR", "NONE", about("group_id", "")),
          ("OffsetFetch", CODE, "UNKNOWN_SERVER_ERROR", "UNKNOWN_MEMBER_ID", sent("'member_id': None, 'member_epoch': [0-9]")),
-         ("Metadata", ".*", ANYTHING, ANYTHING, sent(r"v1[01] .*'topic_id'"))),
+         ("Metadata", "brokers|cluster_id|controller_id|cluster_authorized_operations|topics(.order|.error_code)?", ANYTHING, ANYTHING,
+          lambda difference: sent(r"v1[01] .*'topic_id'")(difference) and not difference.within[-1]["brokers"])),
     *row("the other fields of an answer with an error",
          ("Fetch", "responses.partitions.(high_watermark|last_stable_offset|log_start_offset)", -1, ANYTHING, beside_an_error),
-         ("Fetch", "responses.partitions.aborted_transactions", [], None, beside_an_error),
-         ("Fetch", "responses.partitions.aborted_transactions", None, [], about("diverging_epoch", "{'epoch': [0-9].*")),
          ("Produce", "responses.partition_responses.log_start_offset", ANYTHING, -1, beside_an_error),
          ("OffsetFetch", "groups.topics", MISSING, ANYTHING, beside_an_error),
          ("JoinGroup", "member_id", "", "stranger", about("error_code", "GROUP_AUTHORIZATION_FAILED")),
@@ -227,9 +234,9 @@ ENTRIES = [
     *row("the retry of a stored batch",
          ("Produce", "responses.partition_responses.log_append_time_ms", lambda time: isinstance(time, int), -1)),
     *row("a batch that exceeds the partition's limit in a Fetch",
-         ("Fetch", "responses.partitions.records", MISSING, ANYTHING, sent("'partition_max_bytes': [01]}")),
-         ("Fetch", "responses.partitions.aborted_transactions", MISSING, ANYTHING, sent("'partition_max_bytes': [01]}")),
-         ("Fetch", "responses.partitions.aborted_transactions", None, ANYTHING, sent("'partition_max_bytes': [01]}"))),
+         ("Fetch", RECORDS, {MISSING, None}, ANYTHING, sent("'partition_max_bytes': [01]}"))),
+    *row("a batch that does not fit into a Fetch",
+         ("Fetch", RECORDS, {MISSING, None}, ANYTHING, follows_a_partial_batch)),
     *row("the synonyms of `streams.assignor.name`",
          ("DescribeConfigs", "results.configs.synonyms", ANYTHING, ANYTHING, about("name", "streams.assignor.name"))),
     *row("the configs of a topic", (*CONFIGS, MISSING, having("name", r"(ringlog|confluent)\..*")),

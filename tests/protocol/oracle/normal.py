@@ -140,7 +140,9 @@ def merged(topics):
 
 
 def fetched(partition):
-    """A broker may list aborted transactions that begin after the records of the answer."""
+    """A broker may list aborted transactions that begin after the records of the answer. Without records, the list may be null or empty."""
+    if not partition["records"]:
+        return partition | {"aborted_transactions": None}
     if not partition["aborted_transactions"]:
         return partition
     last = max((batch["last_offset"] for batch in partition["records"]), default=-1)

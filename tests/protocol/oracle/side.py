@@ -1,5 +1,6 @@
 """One of the two brokers: its connections, the ids that it has chosen, and the waits that hide its transient states."""
 
+import select
 import time
 
 from brokers import ADMIN
@@ -49,6 +50,9 @@ class Side:
         assert "malformed" not in answer, f"{self.name} answers {request} with {frame.hex()}: {answer['malformed']}"
         self.alter(request.api, answer)
         return answer
+
+    def has_answer(self, request, seconds):
+        return bool(select.select([self._connection(request.user, request.connection).socket], [], [], seconds)[0])
 
     def finish(self, request):
         """Receives the answer, and repeats the request while its error is transient."""

@@ -30,10 +30,11 @@ from side import Side
 from suite import SEED
 from topic_requests import configs, topics
 from transaction_requests import transactions
+from waiting_requests import waiting_fetches
 
 PARTS = {part.__name__: part for part in [
     topics, configs, records, committed_offsets, classic_groups, consumer_groups, share_groups, streams_groups, share_offsets, share_states,
-    share_deliveries, transactions, acls, quotas, scram_users, tokens, authentication, cluster, telemetry]}
+    share_deliveries, transactions, waiting_fetches, acls, quotas, scram_users, tokens, authentication, cluster, telemetry]}
 ROUNDS = int(os.environ.get("RINGLOG_TEST_ROUNDS", "12"))
 
 
