@@ -1,7 +1,7 @@
 //! Consumers return to a backlog that is on the disk, while the producers continue.
 
 use super::cluster::Cluster;
-use super::figures::{P99, RATE};
+use super::figures::{P99, RATE, SUM};
 use super::load::{Length, Load};
 use super::session::{Run, Session};
 use super::{process, stage, turn};
@@ -45,6 +45,8 @@ pub fn measure(run: &Run<'_>, session: &mut Session, cluster: &Cluster, load: Lo
     session.marks = turn::marks(&compiler, &report, Some(records_per_s));
     let name = turn::title(run.case.row, cluster);
     run.add(session, &name, RATE, rate);
+    let written = report.series("", "mb_per_s")?.rate(&reading, f64::INFINITY);
+    run.add(session, &name, SUM, rate + written);
     run.add(session, &name, P99, report.milliseconds("p99_us")?);
     run.add(
         session,

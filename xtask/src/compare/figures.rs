@@ -5,6 +5,7 @@ use super::case::Case;
 
 /// Units that the summary looks for.
 pub const RATE: &str = "MB/s";
+pub const SUM: &str = "MB/s with the producers'";
 pub const CPU: &str = "CPU s/GB";
 pub const CORES: &str = "busy cores";
 pub const P50: &str = "p50 ms";

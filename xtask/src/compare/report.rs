@@ -193,8 +193,8 @@ fn filled(text: &str, mark: &str, content: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::suite::Suite;
     use super::super::row::Row;
+    use super::super::suite::Suite;
     use super::*;
 
     #[test]

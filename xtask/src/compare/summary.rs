@@ -3,7 +3,7 @@
 use super::broker::Contender;
 use super::case::{Case, Disk, Durability};
 use super::figures::{
-    CORES, CPU, Figure, Figures, MAX, Mark, P50, P99, RATE, SECONDS, TIME, WRITTEN, legend, number,
+    CORES, CPU, Figure, Figures, MAX, Mark, P50, P99, RATE, SECONDS, SUM, TIME, WRITTEN, legend, number,
 };
 use super::load::{DISK_LATENCY, DISK_RATE};
 use super::row::Row;
@@ -37,7 +37,10 @@ pub struct Cell<'a> {
 pub fn tables(figures: &Figures, rival: Contender) -> String {
     let of_units = |units: &[&str]| Vec::from_iter(units.iter().flat_map(|unit| lines(figures, rival, unit)));
     let parts = [
-        ("**Throughput.** ringlog is better above 1.", of_units(&[RATE])),
+        (
+            "**Throughput.** ringlog is better above 1.",
+            of_units(&[RATE, SUM]),
+        ),
         (
             "**Latency and start.** ringlog is better below 1.",
             of_units(&[P99, TIME]),
