@@ -20,7 +20,7 @@ use crate::direct::BlockRange;
 use crate::file::read_up_to;
 use crate::metrics::Counters;
 use crate::opened::OsFile;
-use crate::read_ahead::ReadAhead;
+use crate::read_ahead::{LastUse, ReadAhead};
 use crate::residency::{self, Residency, ResidencyMethod};
 use crate::sync::Reservation;
 use crate::sys;
@@ -79,9 +79,14 @@ pub(crate) async fn begin(file: &OsFile, offset: u64, len: usize) -> io::Result<
 
 /// Starts to read the first piece of a range ahead of its use, unless it is in memory or being read. Returns the bytes that need no
 /// further call, or `None` if there is no room now. `is_next`: its reader has nothing else ahead.
-pub(crate) fn read_ahead(file: &OsFile, range: &Range<u64>, is_next: bool) -> Option<u64> {
+pub(crate) fn read_ahead(
+    file: &OsFile,
+    range: &Range<u64>,
+    is_next: bool,
+    last_use: &LastUse,
+) -> Option<u64> {
     let (core, offset) = (core::current(), range.start);
-    if let Some(end) = core.read_aheads.renew(file, offset) {
+    if let Some(end) = core.read_aheads.renew(file, offset, last_use) {
         return Some(end - offset);
     }
     if !core.read_aheads.has_room(is_next) {
@@ -98,7 +103,7 @@ pub(crate) fn read_ahead(file: &OsFile, range: &Range<u64>, is_next: bool) -> Op
             .try_reserve(BlockRange::around(offset, len).ok()?.bytes)?;
         let started = ReadAhead::Started(start(file.clone(), offset, len, reservation));
         core.read_aheads
-            .put(file, truncations, offset..offset + len as u64, started);
+            .put(file, truncations, offset..offset + len as u64, started, last_use);
     }
     Some(len as u64)
 }
@@ -109,7 +114,12 @@ pub(crate) fn is_read_ahead(file: &OsFile, offset: u64) -> bool {
 }
 
 /// Takes the bytes from `offset` on that `read_ahead` has read: at least one and at most `len`.
-pub(crate) async fn take_read_ahead(file: &OsFile, offset: u64, len: usize) -> Option<Chunk> {
+pub(crate) async fn take_read_ahead(
+    file: &OsFile,
+    offset: u64,
+    len: usize,
+    last_use: &LastUse,
+) -> Option<Chunk> {
     let core = core::current();
     let (truncations, read_ahead) = core.read_aheads.take(file, offset)?;
     let mut chunk = match read_ahead {
@@ -124,7 +134,7 @@ pub(crate) async fn take_read_ahead(file: &OsFile, offset: u64, len: usize) -> O
         let start = offset + len as u64;
         let range = start..start + rest.bytes.len() as u64;
         core.read_aheads
-            .put(file, truncations, range, ReadAhead::Read(rest));
+            .put(file, truncations, range, ReadAhead::Read(rest), last_use);
     }
     Some(chunk)
 }

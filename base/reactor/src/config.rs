@@ -56,7 +56,7 @@ impl Default for Config {
             core: None,
             name: "reactor".to_owned(),
             recv_buffer_count: 512,
-            cold_read_bytes: 16 * 1024 * 1024, // 16 readers with one read-ahead each
+            cold_read_bytes: 16 * 1024 * 1024, // three quarters of it may be read ahead
             stack_bytes: None,
         }
     }

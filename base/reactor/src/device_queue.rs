@@ -218,6 +218,19 @@ mod tests {
         }
     }
 
+    /// Breaks in production: all consumers with a small `max.partition.fetch.bytes` together have four reads in flight.
+    #[test]
+    fn small_reads_measure_the_disk_while_there_are_no_others() {
+        let mut speed = DiskSpeed::default();
+        for ms in 2_000..2_020 {
+            (0..4).for_each(|_| speed.note(4096, at_us(ms * 1_000), at_us(ms * 1_000 + 1_000)));
+        }
+        let now = at_us(2_020_000);
+        assert!(speed.window_bytes(now) > 2 * PIECE_BYTES);
+        speed.note(PIECE_BYTES, now, now);
+        assert_eq!(speed.window_bytes(now), PIECE_BYTES);
+    }
+
     /// Breaks in production: on busy cores, all batches leave the journal of a disk that is far from its limits.
     #[test]
     fn a_wait_for_a_core_does_not_saturate_the_disk() {

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use crate::clock::Instant;
-use crate::device_queue::PIECE_BYTES;
+use crate::device_queue::{OPERATION_BYTES, PIECE_BYTES};
 
 /// The delay that a write may get. A disk that is slow anyway allows half of its latency instead.
 const DELAY_MAX: Duration = Duration::from_millis(1);
@@ -35,6 +35,7 @@ pub(crate) struct DiskSpeed {
     /// The end of the last round whose pieces have waited in the disk's queue.
     last_late: Instant,
     last_piece: Instant,
+    last_large: Option<Instant>,
     last_end: Instant,
     bytes_per_s: f64,
     /// The last rate is all that the disk gives: it had no more with a queue.
@@ -54,14 +55,21 @@ struct Round {
 impl DiskSpeed {
     /// Records one operation of the disk.
     pub(crate) fn note(&mut self, bytes: u64, began: Instant, now: Instant) {
-        if self.is_outdated(began) {
+        // A small operation is quicker than any piece, so it stands for one only while there are none.
+        let (is_large, has_large) = (
+            bytes >= PIECE_BYTES / 2,
+            self.last_large.is_some_and(|at| began <= at + KEPT_MAX),
+        );
+        if self.is_outdated(began) || is_large && !has_large {
             *self = DiskSpeed::default();
         }
-        self.round.bytes += bytes;
+        self.round.bytes += bytes.max(OPERATION_BYTES);
         self.round.busy += now.saturating_since(began.max(self.last_end));
         self.last_end = now;
-        // A small operation is quicker than any piece.
-        if bytes >= PIECE_BYTES / 2 {
+        if is_large {
+            self.last_large = Some(now);
+        }
+        if is_large || !has_large {
             self.note_piece(began, now);
         }
         if self.round.busy >= ROUND_MIN.max(self.latency()) {
@@ -128,7 +136,7 @@ impl DiskSpeed {
         self.is_full && !self.is_outdated(now) && self.last_piece >= self.last_on_time + STANDING_MIN
     }
 
-    /// For how long the disk should rest, if it must be measured again. A cache may have answered the quickest round.
+    /// For how long the disk should rest at least, if it must be measured again. A cache may have answered the quickest round.
     pub(crate) fn rest(&self, now: Instant) -> Option<Duration> {
         let is_due =
             self.least_latency.is_some() && self.last_piece >= self.last_confirmed + LATENCY_KEPT_MAX;

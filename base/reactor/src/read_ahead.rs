@@ -3,9 +3,10 @@
 //! The bytes in an entry cannot change, because a log is only appended to. A truncation of the file invalidates its
 //! entries ([`Opened::truncations`]).
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::ops::Range;
+use std::rc::Rc;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -30,9 +31,12 @@ struct Entry {
     file: Weak<Opened>,
     truncations: u64,
     range: Range<u64>,
-    since: Instant,
+    last_use: LastUse,
     bytes: ReadAhead,
 }
+
+/// When a reader last took bytes. All its entries share it.
+pub(crate) type LastUse = Rc<Cell<Instant>>;
 
 /// A running read, or the unused bytes of a finished one.
 pub(crate) enum ReadAhead {
@@ -41,18 +45,18 @@ pub(crate) enum ReadAhead {
 }
 
 impl ReadAheads {
-    /// Renews the entry that has the byte at `offset`, and those that follow it. Returns its end. Removes expired entries.
-    pub(crate) fn renew(&self, file: &OsFile, offset: u64) -> Option<u64> {
+    /// Gives the entry that has the byte at `offset` to a reader, and those that follow it. Returns its end. Removes expired entries.
+    pub(crate) fn renew(&self, file: &OsFile, offset: u64, last_use: &LastUse) -> Option<u64> {
         let (mut entries, now) = (self.0.take(), now());
         let (mut first_end, mut next) = (None, offset);
         while let Some(entry) = entries
             .iter_mut()
             .find(|entry| entry.is_of(file) && entry.range.contains(&next))
         {
-            (entry.since, next) = (now, entry.range.end);
+            (entry.last_use, next) = (last_use.clone(), entry.range.end);
             first_end.get_or_insert(next);
         }
-        entries.retain(|entry| now.saturating_since(entry.since) <= KEPT_MAX);
+        entries.retain(|entry| now.saturating_since(entry.last_use.get()) <= KEPT_MAX);
         self.0.replace(entries);
         first_end
     }
@@ -67,13 +71,20 @@ impl ReadAheads {
     }
 
     /// Stores a read of a range that is not empty. `truncations` is its value before the read began.
-    pub(crate) fn put(&self, file: &OsFile, truncations: u64, range: Range<u64>, bytes: ReadAhead) {
+    pub(crate) fn put(
+        &self,
+        file: &OsFile,
+        truncations: u64,
+        range: Range<u64>,
+        bytes: ReadAhead,
+        last_use: &LastUse,
+    ) {
         debug_assert!(!range.is_empty());
         let entry = Entry {
             file: Arc::downgrade(file),
             truncations,
             range,
-            since: now(),
+            last_use: last_use.clone(),
             bytes,
         };
         self.0.borrow_mut().push_back(entry);

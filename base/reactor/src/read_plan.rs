@@ -7,6 +7,7 @@ use std::ops::Range;
 use crate::cold;
 use crate::device_queue::PIECE_BYTES;
 use crate::opened::OsFile;
+use crate::read_ahead::LastUse;
 
 /// A reader is two windows ahead, within these limits: a fetch of Kafka's default size for a partition, and a quarter of the budget.
 const AHEAD_BYTES_MIN: u64 = 1 << 20;
@@ -18,6 +19,7 @@ pub(crate) struct ReadPlan {
     /// Both count from the start of the first slice.
     planned_bytes: u64,
     sent_bytes: u64,
+    pub(crate) last_use: LastUse,
 }
 
 impl ReadPlan {
@@ -44,6 +46,7 @@ impl ReadPlan {
             ranges: slices.into_iter().chain(next).collect(),
             planned_bytes: 0,
             sent_bytes: 0,
+            last_use: LastUse::default(),
         }
     }
 
@@ -53,6 +56,7 @@ impl ReadPlan {
 
     /// Starts the reads behind the next `own_bytes`, which the sender reads itself.
     pub(crate) fn fill(&mut self, own_bytes: usize) {
+        self.last_use.set(crate::now());
         let own_end = self.sent_bytes + own_bytes as u64;
         while self.planned_bytes < own_end && !self.ranges.is_empty() {
             self.pass(own_end - self.planned_bytes);
@@ -63,7 +67,7 @@ impl ReadPlan {
         let end = own_end + (2 * file.device().window_bytes()).clamp(AHEAD_BYTES_MIN, AHEAD_BYTES_MAX);
         while self.planned_bytes < end
             && let Some((file, range)) = self.ranges.front()
-            && let Some(bytes) = cold::read_ahead(file, range, self.planned_bytes == own_end)
+            && let Some(bytes) = cold::read_ahead(file, range, self.planned_bytes == own_end, &self.last_use)
         {
             self.pass(bytes);
         }

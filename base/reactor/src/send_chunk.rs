@@ -147,7 +147,7 @@ impl Outgoing {
             .plan
             .get_or_insert_with(|| Box::new(ReadPlan::new(slices_of(&self.pieces))));
         let piece_bytes = cold::piece_bytes(*offset, u64::from(*len));
-        let chunk = match cold::take_read_ahead(os, *offset, piece_bytes).await {
+        let chunk = match cold::take_read_ahead(os, *offset, piece_bytes, &plan.last_use).await {
             Some(chunk) => {
                 plan.fill(chunk.bytes.len());
                 chunk

@@ -119,6 +119,21 @@ on_both! {
 }
 
 on_both! {
+    /// Breaks in production: the disk reads each byte twice for a consumer behind a slow link.
+    async fn a_slow_reader_keeps_what_was_read_ahead() {
+        let dir = directory();
+        let file = write(&dir.path().join("segment"), &pattern(2 * MIB));
+        evict(&dir.path().join("segment"));
+        let mut outgoing = Outgoing::new(vec![slice(&file, 0, 2 * MIB)]);
+        for number in 0..8 {
+            assert_eq!(outgoing.pass_next(MIB, &mut Vec::new(), |_| Ok(())).await.expect("passed"), MIB / 4);
+            sleep(Duration::from_millis(if number < 3 { 400 } else { 0 })).await;
+        }
+        assert_eq!(metrics().cold_reads, 8);
+    }
+}
+
+on_both! {
     /// Cached data is sent from the cache, without a copy or a wait.
     async fn cached_slices_need_no_reads() {
         let dir = directory();
