@@ -35,20 +35,22 @@ pub fn divide(reads: &mut [PartitionRead], max_bytes: u32) -> Option<Cut> {
     }
     let mut left = max_bytes.saturating_sub(first.bytes);
     let kept = bytes_of(others, true).min(remote_share);
-    let mut cut = None;
-    for (position, read) in (first_position + 1..).zip(others.iter_mut()) {
-        let room = left.saturating_sub(kept);
-        if read.remote.is_none() {
-            left -= read.bytes.min(room);
-        }
-        if read.remote.is_none() && read.bytes > room {
+    let mut first_dropped = None;
+    let local = (first_position + 1..)
+        .zip(others.iter_mut())
+        .filter(|(_, read)| read.remote.is_none());
+    for (position, read) in local {
+        if read.bytes > left.saturating_sub(kept) {
             read.remove_records();
-            cut = cut.or((room > 0).then_some(Cut {
-                position,
-                max_bytes: room,
-            }));
+            first_dropped.get_or_insert(position);
         }
+        left -= read.bytes;
     }
+    let max_bytes = left.saturating_sub(kept);
+    let cut = first_dropped
+        .filter(|_| max_bytes > 0)
+        .map(|position| Cut { position, max_bytes });
+    left -= cut.as_ref().map_or(0, |cut| cut.max_bytes);
     for read in others.iter_mut().filter(|read| read.remote.is_some()) {
         shorten(read, left, left);
         left -= read.bytes;
@@ -117,7 +119,8 @@ mod tests {
     /// Breaks in production: a response exceeds the client's buffer, or a large batch is never delivered.
     #[test]
     fn only_the_first_batch_exceeds_the_limit() {
-        assert_eq!(divided(&[0, 6, 6, 4], 10), [0, 6, 4, 0]);
+        assert_eq!(divided(&[0, 6, 6, 4], 10), [0, 6, 0, 4]);
+        assert_eq!(divided(&[6, 6, 1, 6], 10), [6, 3, 1, 0]);
         assert_eq!(divided(&[0, 12, 1, -1], 10), [0, 12, 0, 0]);
         assert_eq!(divided(&[-1, -1, 1], 0), [1, 0, 0]);
         assert_eq!(divided(&[-6, -6, -6], 10), [6, 4, 0]);
