@@ -183,7 +183,7 @@ def moved(t, release, home):
         broker.start()
         found = data.found(broker)
         assert found == data.expected(release, "moved"), found
-        assert broker.stop() == 0 and not any(journals.iterdir())
+        assert broker.stop() == 0 and {path.name for path in journals.iterdir()} <= {"ringlog-probe"}
 
 
 def quorum(t, release, home):

@@ -263,7 +263,7 @@ mod tests {
         /// Makes the oldest batch durable, at this throughput. The waiting batches are polled in reverse order.
         fn write(&mut self, mib_per_second: u64) -> u64 {
             let (connection, bytes) = self.appended.pop_front().expect("the disk is never idle");
-            self.now = self.now + Duration::from_secs_f64(bytes as f64 / (mib_per_second * MIB) as f64);
+            self.now += Duration::from_secs_f64(bytes as f64 / (mib_per_second * MIB) as f64);
             self.admission.ended(bytes, &self.clock());
             while let Some(index) =
                 (self.waiting.iter()).rposition(|(ticket, _)| self.admission.has_turn(*ticket, Waker::noop()))
@@ -314,7 +314,7 @@ mod tests {
         let mut shard = Shard::new();
         shard.admission = Admission::new(32 * MIB, 16);
         for _ in 0..10 {
-            shard.now = shard.now + Duration::from_secs(1);
+            shard.now += Duration::from_secs(1);
             assert!((0..60).all(|_| shard.offer(HEAVY, 16 << 10)));
             while !shard.appended.is_empty() {
                 shard.write(125);

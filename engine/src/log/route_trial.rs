@@ -247,7 +247,7 @@ mod tests {
                 Duration::from_micros(3_000_000 / rate),
             );
             in_journal += step * u32::from(is_journal);
-            now = now + step;
+            now += step;
             verdict = trial.note(Commit { bytes, took, kind }, now).unwrap_or(verdict);
         }
         in_journal.as_millis() / 3_000

@@ -1,5 +1,4 @@
 //! A partition of which this broker has a replica: its log, its role, and the requests that wait for it.
-//! Only [`admission`] depends on the shard.
 
 mod acknowledgements;
 mod append;

@@ -135,7 +135,7 @@ mod tests {
         brake.interval_bytes = 64 * MIB;
         for sequence in 0..16 * ring_mib {
             let last_write = now;
-            now = now + offered;
+            now += offered;
             loop {
                 if let Some((_, up_to)) = checkpoint.take_if(|(end, _)| *end <= now) {
                     replay_from = up_to;
@@ -149,7 +149,7 @@ mod tests {
                 if kept_mib < ring_mib && brake.pause(now, || (ring_mib - kept_mib) * MIB).is_none() {
                     break;
                 }
-                now = now + disk / 4;
+                now += disk / 4;
             }
             brake.note_write(now, sequence, MIB);
             if sequence > 4 * ring_mib {
