@@ -201,6 +201,7 @@ impl Followers {
         signals: Arc<FollowerSignals>,
         sends_watermarks_at_once: bool,
     ) {
+        let is_repair = name.client.ends_with(REPAIR_SUFFIX);
         let followed = Rc::new(FollowedPartitions {
             session_id: session.id,
             replica: BrokerId(name.replica),
@@ -214,11 +215,11 @@ impl Followers {
             awaiting_metadata: RefCell::default(),
             turns: Turns::default(),
             verifying: RefCell::default(),
-            is_repair: name.client.ends_with(REPAIR_SUFFIX),
+            is_repair,
             unconfirmed: RefCell::default(),
             presence: Arc::default(),
             is_closed: Cell::new(false),
-            sends_watermarks_at_once,
+            sends_watermarks_at_once: sends_watermarks_at_once && !is_repair,
         });
         let mut fetchers = self.by_fetcher.borrow_mut();
         if fetchers.len() >= FOLLOWERS_MAX

@@ -25,8 +25,8 @@ pub struct Session {
     used: Cell<Instant>,
     /// When this broker last became leader of partitions that the follower should fetch.
     leadership_gained: Cell<Option<Instant>>,
-    /// When the next response collects the watermarks of all shards.
-    watermarks_due: Cell<Instant>,
+    /// When the next response collects the watermarks of all shards. `None` before the first fetch.
+    watermarks_due: Cell<Option<Instant>>,
     /// `None`: each fetch gets one response.
     pub stream: Option<Stream>,
 }
@@ -62,10 +62,12 @@ impl Session {
     }
 
     /// True once in `max_wait`. A busy partition ends each fetch before its timeout, and the watermarks on other shards would wait for ever.
+    /// Not at once: a repair has only one fetch, which must wait while its records are looked up on the disk.
     pub fn take_due_watermarks(&self, now: Instant, max_wait: Duration) -> bool {
-        let is_due = now >= self.watermarks_due.get();
-        if is_due {
-            self.watermarks_due.set(now + max_wait);
+        let due = self.watermarks_due.get();
+        let is_due = due.is_some_and(|due| now >= due);
+        if is_due || due.is_none() {
+            self.watermarks_due.set(Some(now + max_wait));
         }
         is_due
     }
@@ -127,7 +129,7 @@ impl FollowerSessions {
             next_epoch: Cell::new(1),
             used: Cell::new(now),
             leadership_gained: Cell::new(leadership_gained),
-            watermarks_due: Cell::new(now),
+            watermarks_due: Cell::new(None),
             stream,
         });
         sessions.insert(id, session.clone());
