@@ -162,15 +162,16 @@ pub(crate) fn piece_bytes(offset: u64, len: u64) -> usize {
 
 fn start(file: OsFile, offset: u64, len: usize, reservation: Reservation) -> Started {
     core::with(|core| Counters::add(&core.counters.cold_reads, 1));
+    // Not in the task: turns may begin out of order, and the earlier piece would then look like a repeated one.
+    let core = core::current();
+    let is_again = file.id().is_ok_and(|id| core.reread.note(id, offset, len));
     Started(spawn(async move {
-        let core = core::current();
         // A whole file would have the window to itself, also on a quiet disk.
         let (device, is_piece) = (file.device(), len as u64 <= PIECE_BYTES);
         let turn = match is_piece {
             true => device.turn_to_read(len as u64).await,
             false => device.turn(len as u64).await,
         };
-        let is_again = file.id().is_ok_and(|id| core.reread.note(id, offset, len));
         let is_shared = is_again || file.readers.is_shared(offset);
         // The page cache may have the bytes by now, which says nothing about the disk.
         let is_measured =
