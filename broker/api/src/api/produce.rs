@@ -24,7 +24,7 @@ use net::produce::{
 use node::access::RequestContext;
 use reactor::Instant;
 use shard::coordinators::confirmation::Claim;
-use shard::partition::ProduceError;
+use shard::partition::Rejection;
 use shard::{Shard, on_owner, scatter};
 use types::TopicIdPartition;
 use types::{AclOperation, ErrorCode, Offset, ResourceType};
@@ -89,10 +89,10 @@ fn begin(shard: Rc<Shard>, mut call: Call) -> Answer {
             Ok(single.reply(&shard, result))
         });
     };
-    match append_now(&shard, partition, work) {
+    match append_now(&shard, &partition, work) {
         Ok(pending) => Box::pin(async move {
             let result = pending.acknowledged(&shard).await;
-            Ok(single.reply(&shard, result))
+            Ok(single.reply(&shard, result.map_err(|error| pending.rejection(error))))
         }),
         Err(error) => Box::pin(std::future::ready(Ok(single.reply(&shard, Err(error))))),
     }
@@ -129,7 +129,7 @@ struct Single {
 
 impl Single {
     #[inline]
-    fn reply(self, shard: &Shard, result: Result<Appended, ProduceError>) -> Reply {
+    fn reply(self, shard: &Shard, result: Result<Appended, Rejection>) -> Reply {
         match result {
             Ok(_) if self.to.acks == ACKS_NONE => Reply::None,
             Ok(appended) => self
@@ -142,7 +142,7 @@ impl Single {
 
     /// Answers like a request for many partitions: with the `code` of [`admit`], or else with the `error` of the append.
     #[cold]
-    fn refuse(self, shard: &Shard, code: ErrorCode, error: Option<ProduceError>) -> Reply {
+    fn refuse(self, shard: &Shard, code: ErrorCode, error: Option<Rejection>) -> Reply {
         let topic = ProduceTopicResponse {
             name: StrBytes::from_string(self.response.name()),
             topic_id: self.topic_id,
@@ -261,7 +261,7 @@ fn fill(
     shard: &Shard,
     to: &ReplyTo,
     response: &mut ProduceResponse,
-    results: Vec<Result<Appended, ProduceError>>,
+    results: Vec<Result<Appended, Rejection>>,
 ) {
     let mut results = results.into_iter();
     let mut points_elsewhere = false;

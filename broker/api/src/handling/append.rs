@@ -16,7 +16,7 @@ use node::RegistryHandle;
 use shard::Shard;
 use shard::coordinators::confirmation::{self, Claim};
 use shard::partition::append_checks::{check_replicas, is_cut_off};
-use shard::partition::{AppendTicket, Origin, Partition, ProduceError};
+use shard::partition::{AppendTicket, Origin, Partition, ProduceError, Rejection};
 use types::{Offset, TopicIdPartition};
 
 pub const ACKS_NONE: i16 = 0;
@@ -47,13 +47,14 @@ pub struct Pending {
 }
 
 /// Runs on the partition's shard. Appends at once, or in order after the waits that the records need, then waits for the disk.
-pub async fn append(shard: Rc<Shard>, key: TopicIdPartition, work: Work) -> Result<Appended, ProduceError> {
+pub async fn append(shard: Rc<Shard>, key: TopicIdPartition, work: Work) -> Result<Appended, Rejection> {
     let pending = match ready_partition(&shard, &key, &work) {
-        Some(partition) => append_now(&shard, partition, work)?,
+        Some(partition) => append_now(&shard, &partition, work)?,
         // boxed to keep the usual future small: a request can have hundreds of partitions
-        None => Box::pin(append_after_waits(&shard, key, work)).await?,
+        None => Box::pin(open_and_append(&shard, key, work)).await?,
     };
-    pending.acknowledged(&shard).await
+    let acknowledged = pending.acknowledged(&shard).await;
+    acknowledged.map_err(|error| pending.rejection(error))
 }
 
 /// The partition, if this shard has it open, and the records wait neither for its disk, nor for the schema registry or a coordinator.
@@ -65,10 +66,11 @@ pub fn ready_partition(shard: &Shard, key: &TopicIdPartition, work: &Work) -> Op
 }
 
 /// Appends to the result of [`ready_partition`].
-pub fn append_now(shard: &Shard, partition: Rc<Partition>, work: Work) -> Result<Pending, ProduceError> {
-    check(shard, &partition, &work)?;
+pub fn append_now(shard: &Shard, partition: &Rc<Partition>, work: Work) -> Result<Pending, Rejection> {
+    let reject = |error| Rejection::new(error, partition);
+    check(shard, partition, &work).map_err(reject)?;
     let backlog = partition.log.backlog(work.records.len());
-    store(shard, partition, work, None, backlog)
+    store(shard, partition, work, None, backlog).map_err(reject)
 }
 
 /// Rejects the records for every cause that [`Pending::acknowledged`] would find and that exists already. Otherwise each retry of the
@@ -94,19 +96,19 @@ fn check(shard: &Shard, partition: &Partition, work: &Work) -> Result<(), Produc
 #[inline]
 fn store(
     shard: &Shard,
-    partition: Rc<Partition>,
+    partition: &Rc<Partition>,
     work: Work,
     validated: Option<&BatchInfo>,
     backlog: Backlog,
 ) -> Result<Pending, ProduceError> {
     let appended = partition
         .append_validated(work.records, validated, Origin::Client)
-        .inspect_err(|_| shard.disk_failed(&partition))?;
+        .inspect_err(|_| shard.disk_failed(partition))?;
     if work.acks != ACKS_ALL {
         partition.note_leader_acks(appended.commit_offset());
     }
     Ok(Pending {
-        partition,
+        partition: partition.clone(),
         appended,
         backlog: Cell::new(backlog),
         acks: work.acks,
@@ -114,13 +116,18 @@ fn store(
     })
 }
 
+async fn open_and_append(shard: &Rc<Shard>, key: TopicIdPartition, work: Work) -> Result<Pending, Rejection> {
+    let partition = shard.partition(&key).await.map_err(Rejection::unavailable)?;
+    let appended = append_after_waits(shard, &partition, work).await;
+    appended.map_err(|error| Rejection::new(error, &partition))
+}
+
 async fn append_after_waits(
     shard: &Rc<Shard>,
-    key: TopicIdPartition,
+    partition: &Rc<Partition>,
     mut work: Work,
 ) -> Result<Pending, ProduceError> {
-    let partition = shard.partition(&key).await.map_err(ProduceError::Unavailable)?;
-    check(shard, &partition, &work)?;
+    check(shard, partition, &work)?;
     // The wait for the disk comes first, because a transaction's confirmation holds only until the next await.
     let mut admitted = None;
     if !partition.log.admits_at_once() {
@@ -132,7 +139,7 @@ async fn append_after_waits(
     }
     let producer = transactional_producer(&work.records)?;
     let (validated, _turn) = {
-        let mut verified = pin!(verify(shard, &partition, &work, producer.as_ref()));
+        let mut verified = pin!(verify(shard, partition, &work, producer.as_ref()));
         match poll_immediate(&mut verified).await {
             Some(verified) => verified?,
             None => {
@@ -141,14 +148,14 @@ async fn append_after_waits(
             }
         }
     };
-    if let Err(error) = check(shard, &partition, &work) {
+    if let Err(error) = check(shard, partition, &work) {
         if let Some(producer) = &producer {
             partition.note_rejected(producer); // its next batch waits behind this one, and must not overtake the retry
         }
         return Err(error);
     }
     let backlog = admitted.unwrap_or_else(|| partition.log.backlog(work.records.len()));
-    store(shard, partition.clone(), work, validated.as_ref(), backlog)
+    store(shard, partition, work, validated.as_ref(), backlog)
 }
 
 /// Checks the schema ids and the transaction of the records, where these apply. Keep the ticket until the append.
@@ -209,6 +216,11 @@ impl Pending {
             }
         }
         Ok(self.appended)
+    }
+
+    /// Completes an error of [`Pending::acknowledged`] for the producer.
+    pub fn rejection(&self, error: ProduceError) -> Rejection {
+        Rejection::new(error, &self.partition)
     }
 }
 

@@ -36,7 +36,7 @@ pub use leader_epoch::check_leader_epoch;
 pub use leadership::TooFewInSync;
 pub use marker::Marker;
 pub use partition::{Partition, TopicMetrics};
-pub use produce_error::ProduceError;
+pub use produce_error::{ProduceError, Rejection};
 pub use purgatory::{FetchWaiter, ReadableEnd, Watchers};
 pub use remote_tier::RemoteTier;
 pub use role::RoleFacts;

@@ -4,10 +4,9 @@ use engine::batch::{BatchError, BatchFault, BuildError};
 use engine::log::{AppendError, DiskFault, ProducerError};
 use net::produce::{BatchIndexError, ProducePartitionResponse};
 use node::schema_ids::Refused;
-use types::ErrorCode;
+use types::{ErrorCode, Offset};
 
-use crate::partition::TooFewInSync;
-use crate::partition::Unacknowledged;
+use crate::partition::{Partition, TooFewInSync, Unacknowledged};
 
 /// Why records were not appended or not acknowledged.
 #[derive(Debug, thiserror::Error)]
@@ -109,13 +108,66 @@ impl ProduceError {
         }
     }
 
-    /// The response for partition `index`: error code, message, and the invalid records.
+    /// Whether Kafka sends the log start offset with this error. It does so if a working log has judged a whole batch.
+    fn has_log_start(&self) -> bool {
+        match self {
+            ProduceError::Batch(
+                BatchError::Empty
+                | BatchError::Truncated { .. }
+                | BatchError::Magic { .. }
+                | BatchError::MoreThanOne { .. },
+            )
+            | ProduceError::NoRecords
+            | ProduceError::NoTransactionalId => false,
+            // Kafka's log checks the sequence, and its coordinator checks the rest.
+            ProduceError::Transaction(code) => *code == ErrorCode::OutOfOrderSequenceNumber,
+            _ => !matches!(
+                self.code(),
+                ErrorCode::CorruptMessage
+                    | ErrorCode::MessageTooLarge
+                    | ErrorCode::RecordListTooLarge
+                    | ErrorCode::NotLeaderOrFollower
+                    | ErrorCode::KafkaStorageError
+            ),
+        }
+    }
+}
+
+/// An error as its producer gets it.
+#[derive(Debug)]
+pub struct Rejection {
+    error: ProduceError,
+    log_start_offset: Offset,
+}
+
+impl Rejection {
+    #[cold]
+    pub fn new(error: ProduceError, partition: &Partition) -> Rejection {
+        let log_start_offset = match error.has_log_start() {
+            true => partition.log.start_offset(),
+            false => Offset::NONE,
+        };
+        Rejection {
+            error,
+            log_start_offset,
+        }
+    }
+
+    /// The rejection for a partition whose log this broker cannot open.
+    pub fn unavailable(code: ErrorCode) -> Rejection {
+        Rejection {
+            error: ProduceError::Unavailable(code),
+            log_start_offset: Offset::NONE,
+        }
+    }
+
+    /// The response for partition `index`: error code, message, log start offset, and the invalid records.
     pub fn to_response(&self, index: i32) -> ProducePartitionResponse {
         let at = |index: u32, message: String| BatchIndexError {
             batch_index: i32::try_from(index).unwrap_or(i32::MAX),
             message: Some(message),
         };
-        let record_errors = match self {
+        let record_errors = match &self.error {
             ProduceError::Batch(error) => {
                 let errors = error.record_errors().iter();
                 errors.map(|error| at(error.index, error.to_string())).collect()
@@ -128,8 +180,9 @@ impl ProduceError {
         };
         ProducePartitionResponse {
             record_errors,
-            error_message: Some(self.to_string()),
-            ..ProducePartitionResponse::refused(index, self.code())
+            error_message: Some(self.error.to_string()),
+            log_start_offset: self.log_start_offset.0,
+            ..ProducePartitionResponse::refused(index, self.error.code())
         }
     }
 }
