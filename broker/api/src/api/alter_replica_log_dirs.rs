@@ -41,7 +41,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
                 &call.context,
                 AnsweredBy::AnyReplica,
                 topics,
-                |asked| *asked,
+                |&(index, to): &Asked| (index, to.ok_or(ErrorCode::LogDirNotFound)),
                 begin,
             )
             .await?
@@ -74,8 +74,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     call.reply(&AlterReplicaLogDirsResponse::default().with_results(answers))
 }
 
-async fn begin(shard: Rc<Shard>, key: TopicIdPartition, to: Option<DirIndex>) -> Result<(), ErrorCode> {
-    let to = to.ok_or(ErrorCode::LogDirNotFound)?;
+async fn begin(shard: Rc<Shard>, key: TopicIdPartition, to: DirIndex) -> Result<(), ErrorCode> {
     let dirs = &shard.node.log_dirs;
     if dirs.get(to).is_online() && dirs.is_cordoned(to) {
         return Err(ErrorCode::InvalidReplicaAssignment);

@@ -37,7 +37,8 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         .map(|topic| (topic.name, topic.partitions))
         .collect();
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-    let ask = |partition: &DeleteRecordsPartition| (partition.partition_index, (partition.offset, timeout));
+    let ask =
+        |partition: &DeleteRecordsPartition| (partition.partition_index, Ok((partition.offset, timeout)));
     let results = by_partition::run(
         &shard,
         &call.context,

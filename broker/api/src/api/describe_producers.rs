@@ -33,7 +33,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         &call.context,
         AnsweredBy::AnyReplica,
         topics,
-        |index: &i32| (*index, ()),
+        |index: &i32| (*index, Ok(())),
         producers,
     )
     .await?;

@@ -41,7 +41,10 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             };
             call.control(&shard, elect).await
         }
-        Err(error) => Err(error),
+        Err(invalid) => {
+            let authorized = call.context.authorize_for_cluster();
+            authorized.map_err(ApiError::of).and(Err(invalid))
+        }
     };
     let response = match elected {
         Ok(elected) => {

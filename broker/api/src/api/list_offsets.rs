@@ -36,15 +36,17 @@ const EARLIEST_PENDING_UPLOAD: i64 = -6;
 const READ_COMMITTED: i8 = 1;
 const LEADER_EPOCH_SINCE: i16 = 4;
 
-/// The first version that supports each special timestamp.
-fn since(timestamp: i64) -> i16 {
-    match timestamp {
-        MAX_TIMESTAMP => 7,
-        EARLIEST_LOCAL => 8,
-        LATEST_TIERED => 9,
-        EARLIEST_PENDING_UPLOAD => 11,
-        _ => 0,
-    }
+/// Rejects a special timestamp that this version of the request does not have.
+fn check_timestamp(timestamp: i64, version: i16) -> Result<(), ErrorCode> {
+    let is_supported = match timestamp {
+        0.. | LATEST | EARLIEST => true,
+        MAX_TIMESTAMP => version >= 7,
+        EARLIEST_LOCAL => version >= 8,
+        LATEST_TIERED => version >= 9,
+        EARLIEST_PENDING_UPLOAD => version >= 11,
+        _ => false,
+    };
+    is_supported.then_some(()).ok_or(ErrorCode::UnsupportedVersion)
 }
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
@@ -72,10 +74,10 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             timestamp: asked.timestamp,
             known_epoch: asked.current_leader_epoch,
             committed,
-            version,
             deadline,
         };
-        (asked.partition_index, ask)
+        let checked = check_timestamp(asked.timestamp, version);
+        (asked.partition_index, checked.map(|()| ask))
     };
     let results = match may_wait {
         true => by_partition::run(&shard, &call.context, AnsweredBy::Leader, topics, ask, find).await?,
@@ -117,7 +119,6 @@ struct Ask {
     timestamp: i64,
     known_epoch: i32,
     committed: bool,
-    version: i16,
     deadline: Instant,
 }
 
@@ -152,9 +153,6 @@ async fn find(shard: Rc<Shard>, key: TopicIdPartition, ask: Ask) -> Result<Found
     let partition = shard.led_partition(&key).await?;
     let ours = partition.leader_epoch();
     check_leader_epoch(ask.known_epoch, ours)?;
-    if ask.version < since(ask.timestamp) {
-        return Err(ErrorCode::UnsupportedVersion);
-    }
     let log = &partition.log;
     let position = |offset: i64| Found {
         timestamp: -1,
@@ -186,8 +184,7 @@ async fn find(shard: Rc<Shard>, key: TopicIdPartition, ask: Ask) -> Result<Found
             return Ok(last.map_or(Found::NOTHING, with_epoch));
         }
         EARLIEST_PENDING_UPLOAD => return Ok(pending_upload(&partition).map_or(Found::NOTHING, with_epoch)),
-        MAX_TIMESTAMP | 0.. => {}
-        _ => return Err(ErrorCode::UnsupportedVersion),
+        _ => {}
     }
     // boxed: large, and rare beside the other questions
     let mut search = Box::pin(async {

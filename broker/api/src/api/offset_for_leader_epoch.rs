@@ -33,7 +33,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let ask = |partition: &OffsetForLeaderPartition| {
         (
             partition.partition,
-            (partition.current_leader_epoch, partition.leader_epoch),
+            Ok((partition.current_leader_epoch, partition.leader_epoch)),
         )
     };
     let results = by_partition::run(

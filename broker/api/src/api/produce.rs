@@ -323,7 +323,7 @@ fn find_topic<'a>(
     }
 }
 
-/// Checks the request for one partition before reading its records.
+/// Checks the request for one partition before reading its records, in the order of Kafka's checks.
 fn admit(
     shard: &Shard,
     context: &RequestContext,
@@ -331,6 +331,10 @@ fn admit(
     index: i32,
     acks: i16,
 ) -> Result<TopicIdPartition, ErrorCode> {
+    let led = locate::led_here(shard, topic, index);
+    if matches!(led, Err(ErrorCode::UnknownTopicOrPartition)) {
+        return led;
+    }
     if !(ACKS_ALL..=1).contains(&acks) {
         return Err(ErrorCode::InvalidRequiredAcks);
     }
@@ -339,7 +343,7 @@ fn admit(
         // Kafka lets only its own coordinators write to internal topics.
         return Err(ErrorCode::InvalidTopicException);
     }
-    locate::led_here(shard, topic, index)
+    led
 }
 
 fn leader_of(shard: &Shard, topic_id: Uuid, name: &str, index: i32) -> Option<LeaderIdAndEpoch> {

@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use kafka_protocol::messages::TopicName;
+use metadata::image::TopicImage;
 use node::access::RequestContext;
 use shard::{Shard, ShardGone, TimeSlice, scatter};
 use types::{ErrorCode, TopicIdPartition};
@@ -22,6 +23,15 @@ pub enum AnsweredBy {
     AnyReplica,
 }
 
+impl AnsweredBy {
+    fn locate(self, shard: &Shard, topic: &TopicImage, index: i32) -> Result<TopicIdPartition, ErrorCode> {
+        match self {
+            AnsweredBy::Leader => locate::led_here(shard, topic, index),
+            AnsweredBy::AnyReplica => locate::replicated_here(shard, topic, index),
+        }
+    }
+}
+
 /// The results for a client that may do none of it.
 pub fn refuse<P, T>(
     topics: Vec<(TopicName, Vec<P>)>,
@@ -36,15 +46,17 @@ pub fn refuse<P, T>(
     topics.collect()
 }
 
-/// Runs `work` for each partition on the shard that owns it. `ask` splits a requested partition into its
-/// index and the argument of `work`. Partitions that do not exist, or that this broker does not answer
-/// for, get Kafka's error code without running `work`.
+/// Runs `work` for each partition on the shard that owns it. `ask` splits a requested partition into its index and the argument of
+/// `work`, or rejects that argument.
+///
+/// The errors have Kafka's order: a denied topic, a rejected argument, and then a partition that does not exist or that this broker does
+/// not answer for. `work` does not run after any of them.
 pub async fn run<P, A, T, W, Fut>(
     shard: &Rc<Shard>,
     context: &RequestContext,
     answered_by: AnsweredBy,
     topics: Vec<(TopicName, Vec<P>)>,
-    ask: impl Fn(&P) -> (i32, A),
+    ask: impl Fn(&P) -> (i32, Result<A, ErrorCode>),
     work: W,
 ) -> Result<Results<T>, ShardGone>
 where
@@ -63,7 +75,7 @@ pub async fn run_in_steps<P, A, T, W, Fut>(
     context: &RequestContext,
     answered_by: AnsweredBy,
     topics: Vec<(TopicName, Vec<P>)>,
-    ask: impl Fn(&P) -> (i32, A),
+    ask: impl Fn(&P) -> (i32, Result<A, ErrorCode>),
     work: W,
 ) -> Result<Results<T>, ShardGone>
 where
@@ -81,7 +93,7 @@ async fn run_at_most<P, A, T, W, Fut>(
     context: &RequestContext,
     answered_by: AnsweredBy,
     topics: Vec<(TopicName, Vec<P>)>,
-    ask: impl Fn(&P) -> (i32, A),
+    ask: impl Fn(&P) -> (i32, Result<A, ErrorCode>),
     work: W,
 ) -> Result<Results<T>, ShardGone>
 where
@@ -99,15 +111,15 @@ where
         let topic = locate::by_name(context, &image, &name);
         let mut of_topic = Vec::with_capacity(partitions.len());
         for (index, asked) in partitions.iter().map(&ask) {
-            let slot = topic
-                .and_then(|topic| match answered_by {
-                    AnsweredBy::Leader => locate::led_here(shard, topic, index),
-                    AnsweredBy::AnyReplica => locate::replicated_here(shard, topic, index),
-                })
-                .map(|key| {
+            let slot = match (topic, asked) {
+                (Err(code @ ErrorCode::TopicAuthorizationFailed), _) | (_, Err(code)) | (Err(code), _) => {
+                    Err(code)
+                }
+                (Ok(topic), Ok(asked)) => answered_by.locate(shard, topic, index).map(|key| {
                     items.push((key, asked));
                     items.len() - 1
-                });
+                }),
+            };
             of_topic.push((index, slot));
         }
         slots.push((name, of_topic));

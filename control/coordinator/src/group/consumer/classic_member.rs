@@ -80,6 +80,14 @@ fn admit(
     if !timeouts.contains(&request.session_timeout_ms) {
         return refused(ErrorCode::InvalidSessionTimeout);
     }
+    let holder = request
+        .group_instance_id
+        .as_deref()
+        .and_then(|id| group.state.static_member(id).cloned());
+    let is_known = holder.is_some() || group.state.member(&request.member_id).is_some();
+    if !is_known && group.state.members().len() >= out.config.consumer_max_size {
+        return refused(ErrorCode::GroupMaxSizeReached);
+    }
     let is_supported =
         request.protocol_type == CONSUMER_PROTOCOL_TYPE && has_common_protocol(group, &request);
     let subscription = request
@@ -89,14 +97,6 @@ fn admit(
     let (true, Some(Ok(subscription))) = (is_supported, subscription) else {
         return refused(ErrorCode::InconsistentGroupProtocol);
     };
-    let holder = request
-        .group_instance_id
-        .as_deref()
-        .and_then(|id| group.state.static_member(id).cloned());
-    let is_known = holder.is_some() || group.state.member(&request.member_id).is_some();
-    if !is_known && group.state.members().len() >= out.config.consumer_max_size {
-        return refused(ErrorCode::GroupMaxSizeReached);
-    }
     let id: Arc<str> = match holder {
         Some(holder) if *holder == *request.member_id => holder,
         Some(_) if !request.member_id.is_empty() => return refused(ErrorCode::FencedInstanceId),
