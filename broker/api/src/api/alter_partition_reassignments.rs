@@ -29,11 +29,12 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         allow_replication_factor_change: request.allow_replication_factor_change,
     };
     let asked = alter.topics.clone();
-    let response = AlterPartitionReassignmentsResponse::default()
-        .with_allow_replication_factor_change(alter.allow_replication_factor_change);
+    let response = AlterPartitionReassignmentsResponse::default();
     let answered = call.control(&shard, alter).await;
     let response = match answered {
-        Ok(results) => response.with_responses(topics(results)),
+        Ok(results) => response
+            .with_allow_replication_factor_change(request.allow_replication_factor_change)
+            .with_responses(topics(results)),
         Err(error) => {
             let (code, message) = code_and_message(Err(error.clone()));
             response

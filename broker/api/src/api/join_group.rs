@@ -6,7 +6,7 @@ use net::connection::Wait;
 use net::messages::{JoinGroupRequest, JoinGroupResponse};
 use shard::Shard;
 use shard::coordinators::groups;
-use types::{AclOperation, ResourceType};
+use types::{AclOperation, ErrorCode, ResourceType};
 use uuid::Uuid;
 
 use super::Api;
@@ -25,7 +25,10 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let member_id = request.member_id.clone();
     let member_uuid = Uuid::from_u64_pair(reactor::random_u64(), reactor::random_u64());
     let joined = groups::ask(&shard, &call.context, (request, member_uuid)).await;
-    let mut response = joined.unwrap_or_else(|code| JoinGroupResponse::refused(&member_id, code));
+    let mut response = joined.unwrap_or_else(|code| match code {
+        ErrorCode::GroupAuthorizationFailed => JoinGroupResponse::refused("", code),
+        _ => JoinGroupResponse::refused(&member_id, code),
+    });
     if call.version() < NULLABLE_PROTOCOL_NAME_SINCE {
         response.protocol_name.get_or_insert_default();
     }

@@ -25,6 +25,7 @@ pub static API: Api = Api::new(9, "OffsetFetch", (1, 10), |shard, call| {
     (AclOperation::Describe, ResourceType::Topic),
 ]);
 
+const GROUP_ERROR_SINCE: i16 = 2;
 const TOPIC_ID_SINCE: i16 = 10;
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
@@ -111,7 +112,9 @@ async fn fetch(
         // The newer versions name topics by id. Deleted topics have none, so they are omitted.
         is_visible && (call.version() < TOPIC_ID_SINCE || !topic.topic_id.is_nil())
     });
-    response.topics.extend(unknown);
+    if response.error_code.is_ok() || call.version() < GROUP_ERROR_SINCE {
+        response.topics.extend(unknown);
+    }
     if !call.context.connection.is_ringlog() {
         response.remove_private_tags();
     }
@@ -152,7 +155,7 @@ fn response_to(
     let mut response = answer.unwrap_or_else(|code| OffsetFetchGroupResponse::refused(&group.group_id, code));
     let code = older_clients::translate(API.key, version, response.error_code);
     response.error_code = code;
-    if version < 2 && !code.is_ok() {
+    if version < GROUP_ERROR_SINCE && !code.is_ok() {
         let topics = group.topics.iter().flatten();
         response.topics = topics.map(|topic| without_offsets(topic, code)).collect();
     }
