@@ -165,27 +165,23 @@ ENTRIES = [
          ("IncrementalAlterConfigs", CODE, "INVALID_CONFIG", "NONE",
           lambda difference: about("resource_type", "16")(difference) and sent("'config_operation': [23]")(difference)),
          ("UpdateFeatures", CODE, "INVALID_UPDATE_VERSION", "NONE", sent("'no.such.feature', 'max_version_level': 0"))),
-    *row("a request with two mistakes",
-         ("Produce", CODE, {"INVALID_RECORD", "UNKNOWN_TOPIC_OR_PARTITION", "UNKNOWN_TOPIC_ID", "TOPIC_AUTHORIZATION_FAILED"},
-          "INVALID_REQUIRED_ACKS"),
+    *row("a mistake in a request that the client may not make",
          ("Produce", CODE, "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", "TOPIC_AUTHORIZATION_FAILED", sent("'transactional_id': None")),
-         ("Produce", CODE, {"INVALID_PRODUCER_ID_MAPPING", "INVALID_TXN_STATE"}, "OUT_OF_ORDER_SEQUENCE_NUMBER"),
-         ("ListOffsets", CODE, "UNSUPPORTED_VERSION", {"UNKNOWN_LEADER_EPOCH", "UNKNOWN_TOPIC_OR_PARTITION"}),
-         ("IncrementalAlterConfigs", CODE, "INVALID_CONFIG", {"INVALID_REQUEST", "INVALID_TOPIC_EXCEPTION"}, sent("'config_operation': [23]")),
-         (r"\w+GroupHeartbeat", CODE, "GROUP_MAX_SIZE_REACHED", {"UNKNOWN_MEMBER_ID", "INVALID_REGULAR_EXPRESSION"}),
          (r"\w+GroupHeartbeat", CODE, {"INVALID_REQUEST", "STREAMS_INVALID_TOPOLOGY"}, "TOPIC_AUTHORIZATION_FAILED"),
          ("Create(Topics|Partitions)|DeleteTopics|(Incremental)?AlterConfigs", CODE, "INVALID_REQUEST", is_denial),
-         ("ElectLeaders", CODE, is_denial, "INVALID_REQUEST"),
          ("Create(Topics|Partitions)|DeleteTopics", "topics|results|responses", MISSING, having("error_code", "TOPIC_AUTHORIZATION_FAILED"),
           twice("topics")),
-         ("IncrementalAlterConfigs", CODE, "INVALID_REQUEST", "INVALID_CONFIG", sent("'config_operation': 9")),
-         ("ShareFetch|ShareAcknowledge", ".*error_code", "INVALID_RECORD_STATE", "INVALID_REQUEST", sent(r"({'first_offset'[^}]*}), \1")),
-         ("AlterReplicaLogDirs", CODE, "LOG_DIR_NOT_FOUND", "UNKNOWN_TOPIC_OR_PARTITION"),
          ("DeleteTopics", CODE, "INVALID_REQUEST", "UNKNOWN_TOPIC_ID", twice("topics")),
          ("DeleteTopics", "responses", MISSING, having("error_code", "UNKNOWN_TOPIC_ID"), twice("topics")),
          ("DeleteTopics", CODE, "INVALID_REQUEST", "UNKNOWN_TOPIC_OR_PARTITION", twice("topic_names")),
-         ("DeleteTopics", "responses", MISSING, having("error_code", "UNKNOWN_TOPIC_OR_PARTITION"), twice("topic_names")),
-         ("JoinGroup", CODE, "GROUP_MAX_SIZE_REACHED", "INCONSISTENT_GROUP_PROTOCOL"),
+         ("DeleteTopics", "responses", MISSING, having("error_code", "UNKNOWN_TOPIC_OR_PARTITION"), twice("topic_names"))),
+    *row("a request with two mistakes",
+         ("Produce", CODE, "INVALID_RECORD", "INVALID_REQUIRED_ACKS"),
+         ("Produce", CODE, {"INVALID_PRODUCER_ID_MAPPING", "INVALID_TXN_STATE"}, "OUT_OF_ORDER_SEQUENCE_NUMBER"),
+         ("IncrementalAlterConfigs", CODE, "INVALID_CONFIG", {"INVALID_REQUEST", "INVALID_TOPIC_EXCEPTION"}, sent("'config_operation': [23]")),
+         (r"\w+GroupHeartbeat", CODE, "GROUP_MAX_SIZE_REACHED", {"UNKNOWN_MEMBER_ID", "INVALID_REGULAR_EXPRESSION"}),
+         ("IncrementalAlterConfigs", CODE, "INVALID_REQUEST", "INVALID_CONFIG", sent("'config_operation': 9")),
+         ("ShareFetch|ShareAcknowledge", ".*error_code", "INVALID_RECORD_STATE", "INVALID_REQUEST", sent(r"({'first_offset'[^}]*}), \1")),
          ("WriteTxnMarkers", CODE, "INVALID_PRODUCER_EPOCH", "TRANSACTION_COORDINATOR_FENCED", sent("'coordinator_epoch': -1")),
          ("(Read|Write)ShareGroupState", CODE, "INVALID_REQUEST", "UNKNOWN_TOPIC_OR_PARTITION"),
          ("RemoveRaftVoter", CODE, "INVALID_REQUEST", "VOTER_NOT_FOUND", sent(f"'voter_id': -1|{NO_UUID}"))),
@@ -204,12 +200,8 @@ ENTRIES = [
           lambda difference: sent(r"v1[01] .*'topic_id'")(difference) and not difference.within[-1]["brokers"])),
     *row("the other fields of an answer with an error",
          ("Fetch", "responses.partitions.(high_watermark|last_stable_offset|log_start_offset)", -1, ANYTHING, beside_an_error),
-         ("Produce", "responses.partition_responses.log_start_offset", ANYTHING, -1, beside_an_error),
-         ("OffsetFetch", "groups.topics", MISSING, ANYTHING, beside_an_error),
-         ("JoinGroup", "member_id", "", "stranger", about("error_code", "GROUP_AUTHORIZATION_FAILED")),
          ("AlterShareGroupOffsets", "responses.topic_id", ANYTHING, NO_UUID, about("partitions", ".*TOPIC_AUTHORIZATION_FAILED.*")),
          ("DescribeUserScramCredentials", "results", having("user", ""), MISSING, about("error_code", "CLUSTER_AUTHORIZATION_FAILED")),
-         ("AlterPartitionReassignments", "allow_replication_factor_change", True, False, beside_an_error),
          ("ListPartitionReassignments", "topics", ANYTHING, MISSING, beside_an_error),
          ("DescribeQuorum", "topics", MISSING, ANYTHING, about("error_code", "CLUSTER_AUTHORIZATION_FAILED")),
          ("DescribeQuorum", "nodes", MISSING, ANYTHING, about("topics", ".*UNKNOWN_TOPIC_OR_PARTITION.*")),
@@ -297,6 +289,10 @@ ENTRIES = [
 
 def accepting(difference):
     return next((entry for entry in ENTRIES if entry.covers(difference)), None)
+
+
+def entries_for_every_field():
+    return [entry for entry in ENTRIES if re.fullmatch(entry.field, "any.other.field")]
 
 
 def rows_missing_from_the_manual():

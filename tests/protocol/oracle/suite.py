@@ -41,6 +41,8 @@ ROUNDS = int(os.environ.get("RINGLOG_TEST_ROUNDS", "12"))
 def run(t):
     with t.case("each accepted difference has its row in compatibility.md"):
         assert not accepted.rows_missing_from_the_manual(), accepted.rows_missing_from_the_manual()
+    with t.case("no accepted difference covers every field"):
+        assert not accepted.entries_for_every_field(), accepted.entries_for_every_field()
 
     running = {"kafka": brokers.kafka(), "ringlog": brokers.ringlog()}
     t.keep(*running.values())
