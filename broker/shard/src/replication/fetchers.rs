@@ -9,10 +9,10 @@ use engine::replica::{Announced, Announcement, FetchPosition, Follower, Follower
 use net::fetch::{ReplicaFetchPartition, to_i32};
 use reactor::Instant;
 use reactor::sync::Notify;
-use types::{BrokerId, LeaderEpoch, Offset, TopicIdPartition};
+use types::{BrokerId, LeaderEpoch, TopicIdPartition};
 
 use super::commits::Undurable;
-use super::followed_partitions::{Position, doubting};
+use super::follower_position::doubting;
 use super::leader_session::{LeaderLink, Purpose};
 use super::throttles::Turns;
 use super::{fetcher, follower_throttle};
@@ -539,37 +539,5 @@ impl Shard {
             last_epoch,
             log_start,
         })
-    }
-
-    /// Whether this broker leads in the follower's epoch.
-    pub(super) fn leads_in(&self, key: &TopicIdPartition, position: &Position) -> bool {
-        let image = self.image();
-        image
-            .partition(key.topic_id, key.partition)
-            .is_some_and(|partition| {
-                partition.leader == Some(self.node.id) && partition.leader_epoch.0 == position.leader_epoch
-            })
-    }
-
-    /// Whether a follower at this position needs no response: the closed log ends there, and the follower is in the ISR or cannot join it.
-    pub(super) fn needs_no_response(
-        &self,
-        key: &TopicIdPartition,
-        replica: BrokerId,
-        position: &Position,
-    ) -> bool {
-        let image = self.image();
-        let Some(partition) = image.partition(key.topic_id, key.partition) else {
-            return false;
-        };
-        let is_inactive = || image.broker(replica).is_some_and(|broker| !broker.is_active());
-        self.leads_in(key, position)
-            && (partition.isr.contains(&replica) || is_inactive())
-            && self.partitions.known_end(key)
-                == Some((
-                    Offset(position.offset),
-                    LeaderEpoch(position.last_epoch),
-                    Offset(position.log_start),
-                ))
     }
 }

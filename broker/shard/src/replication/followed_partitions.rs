@@ -9,17 +9,16 @@ use std::collections::{HashMap, HashSet, VecDeque};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use engine::batch::BatchHeader;
-use engine::log::{Absent, ReadError, ReadFrom, ReaderId, RemotePart};
+use engine::log::{Absent, ReaderId, RemotePart};
 use engine::planted::{self, Bug};
 use engine::replica::{FollowerFetch, Sending};
 use node::throttles::Lane;
-use reactor::SendChunk;
-use types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, Timestamp, TopicIdPartition};
+use types::{BrokerEpoch, BrokerId, Offset, Timestamp, TopicIdPartition};
 
+use super::follower_position::{Position, Progress};
+use super::follower_read::{FollowerRead, ReadResult, current_watermarks};
 use super::leader_session::REPAIR_SUFFIX;
 use super::leader_throttle::ThrottledRead;
-use super::leader_transfer::{self, FormerLeader};
 use super::throttles::Turns;
 use crate::fetch::read::PartitionRead;
 use crate::partition::{Follower, Partition, RemoteTier, Signal};
@@ -41,23 +40,6 @@ pub struct FollowerSignals {
     pub watermarks: Signal,
 }
 
-/// A follower's position in a partition, as in its fetch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Position {
-    pub leader_epoch: i32,
-    pub offset: i64,
-    pub last_epoch: i32,
-    pub log_start: i64,
-    /// Negative: see [`doubting`].
-    pub max_bytes: i32,
-}
-
-/// The `max_bytes` of a follower that got invalid records. Fetches do not check CRCs, so the leader does not know of its damage. It
-/// verifies the segment before it answers. Earlier releases read the value as 0, and send one batch.
-pub(super) fn doubting(max_bytes: i32) -> i32 {
-    -max_bytes.max(1)
-}
-
 #[derive(Debug)]
 struct Followed {
     position: Position,
@@ -70,13 +52,6 @@ struct Followed {
     has_new_watermarks: bool,
     /// The partition gets no response until a fetch has confirmed the last one: that had an error, or records outside of a stream.
     is_unconfirmed: bool,
-}
-
-/// A follower's position, and where the next response begins.
-#[derive(Clone, Copy)]
-struct Progress {
-    position: Position,
-    from: Offset,
 }
 
 impl Followed {
@@ -113,7 +88,7 @@ struct Watermarks {
 
 /// See the module's documentation. Each queue holds a partition at most once.
 pub struct FollowedPartitions {
-    session_id: i32,
+    pub(super) session_id: i32,
     replica: BrokerId,
     broker_epoch: BrokerEpoch,
     shard: usize,
@@ -168,41 +143,19 @@ pub enum WatermarkPolicy {
 /// Watermarks in one response. A guess: 64 KiB of them.
 const WATERMARKS_MAX: usize = 1024;
 
-/// Fetchers that one shard serves. A guess: 256 brokers with 128 shards, and two connections for each.
-const FOLLOWERS_MAX: usize = 65_536;
+type Answer = (TopicIdPartition, PartitionRead, Option<RemoteTier>);
+pub type Answers = Vec<Answer>;
 
-pub type Answers = Vec<(TopicIdPartition, PartitionRead, Option<RemoteTier>)>;
-
-/// All fetchers that fetch partitions of this shard.
-#[derive(Default)]
-pub struct Followers {
-    by_fetcher: RefCell<HashMap<FetcherName, Rc<FollowedPartitions>>>,
-}
-
-impl Followers {
-    fn all(&self) -> Vec<Rc<FollowedPartitions>> {
-        self.by_fetcher.borrow().values().cloned().collect()
-    }
-
-    pub fn get(&self, name: &FetcherName, session_id: i32) -> Option<Rc<FollowedPartitions>> {
-        let fetchers = self.by_fetcher.borrow();
-        fetchers
-            .get(name)
-            .filter(|followed| followed.session_id == session_id)
-            .cloned()
-    }
-
-    /// Begins a session. It replaces the fetcher's previous one.
-    pub fn begin(
-        &self,
+impl FollowedPartitions {
+    pub(super) fn new(
         shard: usize,
         name: &FetcherName,
         session: SessionFacts,
         signals: Arc<FollowerSignals>,
         sends_watermarks_at_once: bool,
-    ) {
+    ) -> Rc<FollowedPartitions> {
         let is_repair = name.client.ends_with(REPAIR_SUFFIX);
-        let followed = Rc::new(FollowedPartitions {
+        Rc::new(FollowedPartitions {
             session_id: session.id,
             replica: BrokerId(name.replica),
             broker_epoch: BrokerEpoch(session.broker_epoch),
@@ -220,50 +173,18 @@ impl Followers {
             presence: Arc::default(),
             is_closed: Cell::new(false),
             sends_watermarks_at_once: sends_watermarks_at_once && !is_repair,
-        });
-        let mut fetchers = self.by_fetcher.borrow_mut();
-        if fetchers.len() >= FOLLOWERS_MAX
-            && let Some(any) = fetchers.keys().find(|known| *known != name).cloned()
-            && let Some(evicted) = fetchers.remove(&any)
-        {
-            evicted.close();
-        }
-        let before = fetchers.insert(name.clone(), followed);
-        if let Some(before) = before {
-            before.close();
+        })
+    }
+
+    /// The cluster image has changed, so the partitions that waited for it are read again.
+    pub(super) fn metadata_changed(&self) {
+        for key in self.awaiting_metadata.take() {
+            self.records_available(&key);
         }
     }
 
-    /// The log of a partition that this broker leads was opened: passes the known positions of its followers
-    /// to it.
-    pub fn attach(&self, partition: &Partition) {
-        let key = partition.id;
-        for followed in self.all() {
-            followed.attach(&key, partition);
-        }
-    }
-
-    /// Another broker leads the partition. Its followers here get their last answers: see `leader_transfer`.
-    pub fn leadership_lost(&self, key: &TopicIdPartition) {
-        for followed in self.by_fetcher.borrow().values() {
-            followed.records_available(key);
-        }
-    }
-
-    /// The cluster image has changed: the held partitions can be checked again.
-    pub fn metadata_changed(&self) {
-        for followed in self.all() {
-            let awaiting_metadata = std::mem::take(&mut *followed.awaiting_metadata.borrow_mut());
-            for key in awaiting_metadata {
-                followed.records_available(&key);
-            }
-        }
-    }
-}
-
-impl FollowedPartitions {
     /// The follower's next fetch gets an error, and it begins another session.
-    fn close(&self) {
+    pub(super) fn close(&self) {
         self.is_closed.set(true);
         self.wake_fetch();
     }
@@ -279,7 +200,7 @@ impl FollowedPartitions {
         }
     }
 
-    fn attach(self: &Rc<FollowedPartitions>, key: &TopicIdPartition, partition: &Partition) {
+    pub(super) fn attach(self: &Rc<FollowedPartitions>, key: &TopicIdPartition, partition: &Partition) {
         let progress = self.followed.borrow().get(key).map(Followed::progress);
         if let Some(progress) = progress {
             self.acknowledge(partition, &progress);
@@ -304,8 +225,7 @@ impl FollowedPartitions {
         // If the logs diverge, the follower has other records below its offset. Its position counts only
         // after it has truncated them.
         let offset = Offset(position.offset);
-        if self.is_repair || offset > partition.log.end_offset() || diverging(partition, position) != Ok(None)
-        {
+        if self.is_repair || offset > partition.log.end_offset() || !position.agrees_with(partition) {
             return true;
         }
         partition.follower_fetched(FollowerFetch {
@@ -388,7 +308,7 @@ impl FollowedPartitions {
         }
         match shard.partitions.opened(&key) {
             Some(partition) => {
-                if !self.acknowledge(&partition, &progress) || self.has_data(&partition, &progress) {
+                if !self.acknowledge(&partition, &progress) || progress.needs_response(&partition) {
                     self.records_available(&key);
                 } else {
                     // No read follows, so the cache would keep the last records for this follower.
@@ -427,12 +347,6 @@ impl FollowedPartitions {
         .detach();
     }
 
-    fn has_data(&self, partition: &Partition, Progress { position, from }: &Progress) -> bool {
-        let is_behind =
-            *from != partition.log.end_offset() || position.log_start < partition.log.start_offset().0;
-        is_behind || diverging(partition, position) != Ok(None)
-    }
-
     /// Reads the ready partitions, and adds new watermarks. Without `max_bytes`, the partitions stay ready.
     pub fn collect(
         self: &Rc<FollowedPartitions>,
@@ -452,22 +366,9 @@ impl FollowedPartitions {
             let Some(progress) = self.take_ready(&key) else {
                 continue;
             };
-            match self.read(shard, &key, &progress, left) {
-                ReadResult::Nothing => {}
-                ReadResult::AwaitMetadata => {
-                    self.awaiting_metadata.borrow_mut().insert(key);
-                }
-                ReadResult::Throttled(lane) => self.await_turn(shard, key, lane),
-                ReadResult::Absent(absent) => self.load_page(key, absent),
-                ReadResult::Found(read) => {
-                    left = left.saturating_sub(read.bytes);
-                    let tier = shard
-                        .partitions
-                        .opened(&key)
-                        .and_then(|partition| partition.remote_tier());
-                    self.record_sent(&key, &read, tier);
-                    answers.push((key, read, tier));
-                }
+            if let Some(answer) = self.read(shard, key, progress, left) {
+                left = left.saturating_sub(answer.1.bytes);
+                answers.push(answer);
             }
         }
         let keeps_urgent_watermarks = watermarks == WatermarkPolicy::Never
@@ -488,6 +389,41 @@ impl FollowedPartitions {
             }
         }
         answers
+    }
+
+    /// Reads a ready partition. If it must wait for something, this arranges that it becomes ready again.
+    fn read(
+        self: &Rc<FollowedPartitions>,
+        shard: &Rc<Shard>,
+        key: TopicIdPartition,
+        progress: Progress,
+        left_bytes: u32,
+    ) -> Option<Answer> {
+        let read = FollowerRead {
+            shard,
+            key: &key,
+            replica: self.replica,
+            progress,
+            left_bytes,
+            turns: &self.turns,
+            presence: &self.presence,
+            is_repair: self.is_repair,
+            is_verifying: progress.position.max_bytes < 0 && self.verifying.borrow().contains(&key),
+        };
+        match read.run(|partition| self.acknowledge(partition, &progress)) {
+            ReadResult::Nothing => {}
+            ReadResult::AwaitMetadata => {
+                self.awaiting_metadata.borrow_mut().insert(key);
+            }
+            ReadResult::Throttled(lane) => self.await_turn(shard, key, lane),
+            ReadResult::Absent(absent) => self.load_page(key, absent),
+            ReadResult::WithoutRecords(read) => return Some(self.record_sent(shard, key, read)),
+            ReadResult::Records(read, next_offset) => {
+                self.advance_stream(shard, &key, next_offset, read.bytes);
+                return Some(self.record_sent(shard, key, read));
+            }
+        }
+        None
     }
 
     /// Makes the partition ready when the throttle has granted its next piece, or no longer applies.
@@ -531,34 +467,33 @@ impl FollowedPartitions {
         (!entry.is_unconfirmed && !entry.stream.is_some_and(is_full)).then(|| entry.progress())
     }
 
-    fn record_sent(&self, key: &TopicIdPartition, read: &PartitionRead, tier: Option<RemoteTier>) {
-        if let Some(entry) = self.followed.borrow_mut().get_mut(key) {
-            entry.note_sent(read, tier);
+    fn record_sent(&self, shard: &Shard, key: TopicIdPartition, read: PartitionRead) -> Answer {
+        let opened = shard.partitions.opened(&key);
+        let tier = opened.and_then(|partition| partition.remote_tier());
+        if let Some(entry) = self.followed.borrow_mut().get_mut(&key) {
+            entry.note_sent(&read, tier);
             let has_failed = read.diverging.is_some() || !read.code.is_ok();
             if self.is_stream {
                 entry.is_unconfirmed = has_failed; // until the follower begins another stream
             } else if (read.bytes > 0 || has_failed) && !entry.is_unconfirmed {
                 entry.is_unconfirmed = true;
-                self.unconfirmed.borrow_mut().push(*key);
+                self.unconfirmed.borrow_mut().push(key);
             }
         }
+        (key, read, tier)
     }
 
     /// Moves a stream behind the records of a response. If the log has more, the next response gets them without a report.
-    fn advance_stream(&self, partition: &Partition, next_offset: Offset, bytes: u32) {
-        if !self.is_stream || bytes == 0 {
-            return;
-        }
+    fn advance_stream(&self, shard: &Shard, key: &TopicIdPartition, next_offset: Offset, bytes: u32) {
         let mut followed = self.followed.borrow_mut();
-        if let Some(stream) = followed
-            .get_mut(&partition.id)
-            .and_then(|entry| entry.stream.as_mut())
-        {
-            stream.handle_sent(next_offset, bytes);
-        }
+        let Some(stream) = followed.get_mut(key).and_then(|entry| entry.stream.as_mut()) else {
+            return;
+        };
+        stream.handle_sent(next_offset, bytes);
         drop(followed);
-        if next_offset < partition.log.end_offset() {
-            self.records_available(&partition.id);
+        let opened = shard.partitions.opened(key);
+        if opened.is_some_and(|partition| next_offset < partition.log.end_offset()) {
+            self.records_available(key);
         }
     }
 
@@ -572,7 +507,7 @@ impl FollowedPartitions {
                 continue;
             };
             entry.has_new_watermarks = false;
-            let Some((read, tier)) = self.current_watermarks(shard, &key, &entry.position) else {
+            let Some((read, tier)) = current_watermarks(shard, &key, self.replica, &entry.position) else {
                 continue;
             };
             // A watermark helps the follower only up to the end of its own log.
@@ -586,207 +521,6 @@ impl FollowedPartitions {
             }
         }
     }
-
-    /// `None` if this broker does not lead in the follower's epoch. A closed log has watermarks to send only if it is tiered.
-    fn current_watermarks(
-        &self,
-        shard: &Shard,
-        key: &TopicIdPartition,
-        position: &Position,
-    ) -> Option<(PartitionRead, Option<RemoteTier>)> {
-        if let Some(partition) = shard.partitions.opened(key) {
-            let leads = partition.leads() && partition.leader_epoch() == position.leader_epoch;
-            // Below our high watermark, a diverged log has other records.
-            let applies = leads && diverging(&partition, position) == Ok(None);
-            return applies.then(|| (watermarks(&partition), partition.remote_tier()));
-        }
-        let part = shard.partitions.known_remote_part(key)?;
-        let (high_watermark, _) = shard.led_closed_end(key)?;
-        let read = PartitionRead {
-            high_watermark: high_watermark.0,
-            log_start_offset: position.log_start,
-            ..PartitionRead::refused(ErrorCode::None)
-        };
-        // The follower has the whole log, so the local log start does not matter to it.
-        let local_start = Offset(position.log_start);
-        shard
-            .needs_no_response(key, self.replica, position)
-            .then_some((read, Some(RemoteTier { local_start, part })))
-    }
-
-    fn read(
-        self: &Rc<FollowedPartitions>,
-        shard: &Rc<Shard>,
-        key: &TopicIdPartition,
-        progress: &Progress,
-        left: u32,
-    ) -> ReadResult {
-        let (position, from) = (&progress.position, progress.from);
-        let opened = shard.partitions.opened(key);
-        let former = match opened.as_ref().is_some_and(|partition| partition.leads()) {
-            true => None,
-            false => leader_transfer::answer(shard, key, self.replica, position),
-        };
-        let tail_end = match former {
-            Some(FormerLeader::Fenced) => {
-                return ReadResult::Found(PartitionRead::refused(ErrorCode::FencedLeaderEpoch));
-            }
-            Some(FormerLeader::ServesUpTo(end)) => Some(end),
-            None => None,
-        };
-        let Some(partition) = opened else {
-            if shard.needs_no_response(key, self.replica, position) {
-                return ReadResult::Nothing;
-            }
-            // A follower that has a newer image must not make thousands of idle logs open.
-            if tail_end.is_some() || shard.leads_in(key, position) {
-                open(shard, *key);
-            }
-            return ReadResult::AwaitMetadata;
-        };
-        if !shard.node.log_dirs.get(partition.dir()).is_online() {
-            return ReadResult::Found(PartitionRead::refused(ErrorCode::KafkaStorageError));
-        }
-        // Wait until both brokers have the same metadata. Then either the follower fetches with a new epoch,
-        // or our role changes.
-        if tail_end.is_none() && !self.acknowledge(&partition, progress) {
-            return ReadResult::AwaitMetadata;
-        }
-        let mut read = watermarks(&partition);
-        match diverging(&partition, position) {
-            // A former leader may have lost records since, and must not make anybody truncate.
-            found
-                if tail_end.is_some()
-                    && (found != Ok(None) || !has_offset(&partition, Offset(position.offset))) =>
-            {
-                return ReadResult::Found(PartitionRead::refused(ErrorCode::FencedLeaderEpoch));
-            }
-            Ok(None) => {}
-            Ok(diverging) => {
-                return ReadResult::Found(PartitionRead { diverging, ..read });
-            }
-            Err(code) => {
-                return ReadResult::Found(PartitionRead { code, ..read });
-            }
-        }
-        if position.max_bytes < 0 && self.verifying.borrow().contains(key) {
-            return ReadResult::Nothing;
-        }
-        let mut max_bytes = position.max_bytes.unsigned_abs();
-        let end = partition
-            .log
-            .end_offset()
-            .min(tail_end.unwrap_or(Offset(i64::MAX)));
-        let throttled = ThrottledRead::of(shard, &partition, self.replica, from);
-        if let Some(throttled) = &throttled {
-            match throttled.max_bytes(&self.turns, max_bytes) {
-                Some(allowed_bytes) => max_bytes = allowed_bytes,
-                None => return ReadResult::Throttled(throttled.lane),
-            }
-        }
-        let slice = partition
-            .log
-            .read_within(ReadFrom::Memory, from, left.min(max_bytes), end, true);
-        // A new copy of a mirror has committed nothing at first, and its followers must discard their logs all the same.
-        let purge = match partition.is_mirror() {
-            true => partition.log.last_purge().filter(|purge| from < purge.below),
-            false => partition.log.purge_beyond(from),
-        };
-        let purge = purge.map(|purge| {
-            let cleaned = partition.log.cleaned_offset().unwrap_or(Offset::ZERO);
-            Box::new((purge.below.0, purge.id, cleaned.0))
-        });
-        // A repair gets the error instead: it would truncate intact records for an empty batch.
-        if matches!(slice, Err(ReadError::Damaged { .. }))
-            && !self.is_repair
-            && let Some(batch) = shard.replication.damaged.filler(&partition, from)
-        {
-            read.bytes = batch.len() as u32; // a header, and at most a marker
-            if let Some(header) = BatchHeader::peek(&batch) {
-                self.advance_stream(&partition, header.next_offset(), read.bytes);
-            }
-            read.records = vec![SendChunk::Bytes(batch)];
-            read.purge = purge;
-            return ReadResult::Found(read);
-        }
-        match slice {
-            Ok(slice) => {
-                let reader = ReaderId::transient(&self.presence);
-                partition.log.note_read(&reader, from..slice.next_offset);
-                let moved = position.log_start < partition.log.start_offset().0;
-                if slice.bytes == 0 && !moved {
-                    return ReadResult::Nothing;
-                }
-                if let Some(throttled) = &throttled {
-                    read.growth_bytes = throttled.charge(&self.turns, slice.bytes);
-                }
-                self.advance_stream(&partition, slice.next_offset, slice.bytes);
-                read.purge = purge;
-                read.records = slice.pieces;
-                read.bytes = slice.bytes;
-            }
-            Err(ReadError::Absent(absent)) => return ReadResult::Absent(absent),
-            Err(ReadError::OffsetOutOfRange { .. }) => read.code = ErrorCode::OffsetOutOfRange,
-            Err(ReadError::Remote { .. }) => read.code = ErrorCode::OffsetMovedToTieredStorage,
-            Err(error) => {
-                tracing::error!(topic = %partition.topic, partition = key.partition.0, %error, "cannot read records for a follower");
-                shard.disk_failed(&partition);
-                super::damage::check(shard, &partition);
-                read.code = match error {
-                    ReadError::Damaged { .. } => ErrorCode::CorruptMessage,
-                    _ => ErrorCode::KafkaStorageError,
-                };
-            }
-        }
-        ReadResult::Found(read)
-    }
-}
-
-/// Fetches for other partitions do not wait: the partition becomes ready when it is open.
-fn open(shard: &Rc<Shard>, key: TopicIdPartition) {
-    let shard = shard.clone();
-    reactor::spawn(async move {
-        if let Err(code) = shard.visit(&key).await {
-            tracing::debug!(
-                partition = key.partition.0,
-                ?code,
-                "cannot open a log that a follower fetches"
-            );
-        }
-    })
-    .detach();
-}
-
-enum ReadResult {
-    Nothing,
-    AwaitMetadata,
-    Throttled(Lane),
-    /// A header or index page must be read from disk first.
-    Absent(Absent),
-    Found(PartitionRead),
-}
-
-fn has_offset(partition: &Partition, offset: Offset) -> bool {
-    (partition.log.local_start_offset()..partition.log.end_offset()).contains(&offset)
-}
-
-fn watermarks(partition: &Partition) -> PartitionRead {
-    let log = &partition.log;
-    PartitionRead {
-        high_watermark: log.high_watermark().0,
-        last_stable_offset: log.last_stable_offset().0,
-        log_start_offset: log.start_offset().0,
-        ..PartitionRead::refused(ErrorCode::None)
-    }
-}
-
-/// Where the logs of the follower and this leader diverge; see [`crate::fetch::read::diverging_from`].
-fn diverging(partition: &Partition, position: &Position) -> Result<Option<(i32, i64)>, ErrorCode> {
-    crate::fetch::read::diverging_from(
-        partition,
-        LeaderEpoch(position.last_epoch),
-        Offset(position.offset),
-    )
 }
 
 impl Follower for FollowedPartitions {

@@ -23,7 +23,7 @@ use reactor::sync::Notify;
 use types::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, TopicIdPartition};
 
 use super::fetchers::FetchProgress;
-use super::followed_partitions::Position;
+use super::follower_position::Position;
 use crate::shard::{Shard, apply_newest_image};
 
 /// Writes win after this time. With the seconds that it takes to find an impaired leader, it stays within the 15 s of invariant 25.

@@ -219,7 +219,7 @@ impl<'a> Refetch<'a> {
         let valid_bytes: usize = valid.map(|batch| batch.size_bytes()).sum();
         if valid_bytes == 0 {
             // The leader verifies its segment, and hands over to an intact replica.
-            wanted.max_bytes = super::followed_partitions::doubting(max_bytes);
+            wanted.max_bytes = super::follower_position::doubting(max_bytes);
             link.fetch_once(wanted).await?;
             return Err(RefetchError::LeaderDamaged);
         }

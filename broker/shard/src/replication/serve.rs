@@ -18,7 +18,8 @@ use net::fetch::{
 use reactor::join_all;
 use types::{BrokerId, ErrorCode, PartitionId, TopicIdPartition};
 
-use super::followed_partitions::{Answers, Changes, FetcherName, Position, SessionFacts, WatermarkPolicy};
+use super::followed_partitions::{Answers, Changes, FetcherName, SessionFacts, WatermarkPolicy};
+use super::follower_position::Position;
 use super::session::{Session, Stream};
 use crate::shard::{Shard, ShardId};
 
