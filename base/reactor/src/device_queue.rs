@@ -46,8 +46,8 @@ struct Waiting {
 }
 
 impl DeviceQueue {
-    /// Adds a turn to the queue, and returns its number. It waits for only one turn of a backlog more than the turn before it: producers
-    /// will wait for a journal file or a checkpoint, and each log of a backlog has a turn in the queue.
+    /// Adds a turn to the queue, and returns its number. Such turns alternate with those of backlogs, which have one for each log.
+    /// Behind all of these, a new journal file or a checkpoint would make producers wait.
     pub(crate) fn push(&mut self, bytes: u64) -> u64 {
         let after_others = self
             .waiting

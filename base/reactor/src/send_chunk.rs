@@ -327,7 +327,9 @@ impl Outgoing {
         *offset += n as u64;
         *len -= n as u32; // n <= len, which is a u32
         let is_sent = *len == 0;
-        self.plan.iter_mut().for_each(|plan| plan.note_sent(n));
+        if let Some(plan) = &mut self.plan {
+            plan.note_sent(n);
+        }
         if let Front::Read(chunk) = &mut self.front {
             chunk.bytes.advance(n);
             if chunk.bytes.is_empty() {

@@ -58,7 +58,7 @@ impl Sending {
     }
 }
 
-/// What the leader's fetch session knows of one follower's partition.
+/// The position and the stream of a partition, as the follower's fetches have announced them to the leader.
 #[derive(Clone, Copy, Debug)]
 pub struct Announced {
     epoch: LeaderEpoch,
@@ -68,13 +68,13 @@ pub struct Announced {
     since_fetch: u64,
 }
 
-/// What a fetch must say about a partition.
+/// The change to the leader's fetch session that the next fetch must carry for a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Announcement {
     Nothing,
-    /// Name the position.
+    /// The fetch names the position.
     Report,
-    /// Remove the partition from the session, and name the position.
+    /// The fetch removes the partition from the session, and names the position.
     Restart,
 }
 
@@ -98,10 +98,12 @@ impl Announced {
             true => *self = Announced::new(follower, fetch),
             false => self.position = follower.position(),
         }
-        match () {
-            () if has_ended && is_streaming => Announcement::Restart,
-            () if has_moved => Announcement::Report,
-            () => Announcement::Nothing,
+        if has_ended && is_streaming {
+            Announcement::Restart
+        } else if has_moved {
+            Announcement::Report
+        } else {
+            Announcement::Nothing
         }
     }
 

@@ -71,10 +71,12 @@ impl Partition {
         // In the same step, so that nobody reads records that a mirror's source has deleted.
         self.advance_to_source_start();
         let bytes = self.unreadable.borrow_mut().take(known..committed);
-        let stable_bytes = match () {
-            () if self.log.last_stable_offset() == stable => 0,
-            () if stable == known => bytes,
-            () => Signal::URGENT, // a transaction has ended, whose size nobody has kept
+        let stable_bytes = if self.log.last_stable_offset() == stable {
+            0
+        } else if stable == known {
+            bytes
+        } else {
+            Signal::URGENT // a transaction has ended, and its size is not recorded
         };
         self.watchers.borrow_mut().readable(bytes, stable_bytes);
         self.acknowledgements.reached(committed);

@@ -1,9 +1,9 @@
-//! Counts what consumers get. Only the shard with the connection knows that, because it may cut or drop what a partition has read.
+//! Counts the records that consumers get. The shard with the connection does that, because it may shorten or drop a partition's read.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// The sum for the partitions of one topic on one shard.
+/// The bytes and records that consumers have got from the partitions of one topic on one shard.
 #[derive(Debug, Default)]
 pub struct Sent {
     bytes: AtomicU64,

@@ -126,7 +126,7 @@ async fn begin(
 /// The shards to ask, with their parts of a fetch.
 type Parts = BTreeMap<usize, Changes>;
 
-/// How far a fetch has come.
+/// The event for which a fetch asks the shards.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stage {
     Arrived,
@@ -134,7 +134,7 @@ enum Stage {
     TimedOut,
 }
 
-/// What the next response may have.
+/// The content that the connection and the follower's window allow in the next response.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Room {
     Nothing,
@@ -184,9 +184,9 @@ struct Fetch<'a> {
 impl Fetch<'_> {
     /// Waits for the content of the only response.
     async fn await_answers(&self, parts: Parts) -> Result<Answers, ErrorCode> {
-        let (session, max_bytes) = (self.session, Room::Records(self.max_bytes));
+        let (session, room) = (self.session, Room::Records(self.max_bytes));
         let mut deadline = reactor::now() + self.max_wait;
-        let mut answers = self.ask_all(parts, Stage::Arrived, max_bytes).await?;
+        let mut answers = self.ask_all(parts, Stage::Arrived, room).await?;
         while answers.is_empty() {
             let now = reactor::now();
             deadline = deadline.min(now + session.wait_max(now, self.max_wait));
@@ -197,9 +197,9 @@ impl Fetch<'_> {
                     .await
                     .is_err()
             {
-                return self.ask_all(Parts::new(), Stage::TimedOut, max_bytes).await;
+                return self.ask_all(Parts::new(), Stage::TimedOut, room).await;
             }
-            answers = self.ask_all(Parts::new(), Stage::Woken, max_bytes).await?;
+            answers = self.ask_all(Parts::new(), Stage::Woken, room).await?;
         }
         Ok(answers)
     }

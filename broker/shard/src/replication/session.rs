@@ -1,5 +1,5 @@
 //! Fetch sessions of followers (KIP-227): the state on the shard that has the connection. Each shard keeps
-//! the state of its own partitions in [`super::FollowedPartitions`].
+//! the state of its own partitions in [`super::followed_partitions`].
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeSet, HashMap};
@@ -31,7 +31,7 @@ pub struct Session {
     pub stream: Option<Stream>,
 }
 
-/// What the fetches of a stream pass on to each other.
+/// The state of a stream that outlasts each of its fetches.
 #[derive(Default)]
 pub struct Stream {
     /// The bytes of all records that the session has sent.
@@ -61,8 +61,10 @@ impl Session {
         }
     }
 
-    /// True once in `max_wait`. A busy partition ends each fetch before its timeout, and the watermarks on other shards would wait for ever.
-    /// Not at once: a repair has only one fetch, which must wait while its records are looked up on the disk.
+    /// Whether this response must collect the watermarks of all shards, which is due once in `max_wait`. Otherwise a busy partition would
+    /// end each fetch before its timeout, and the watermarks on other shards would wait for ever.
+    ///
+    /// They are not due at the first fetch. A repair has only that one, which must wait while its records are looked up on the disk.
     pub fn take_due_watermarks(&self, now: Instant, max_wait: Duration) -> bool {
         let due = self.watermarks_due.get();
         let is_due = due.is_some_and(|due| now >= due);
