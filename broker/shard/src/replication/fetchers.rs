@@ -354,6 +354,7 @@ impl Fetcher {
 
     pub(super) fn work_ends(&self) {
         self.working.set(self.working.get() - 1);
+        self.wake.notify_one();
     }
 
     pub(super) fn has_session_partitions(&self) -> bool {
@@ -472,6 +473,11 @@ impl Fetcher {
         }
         due.iter().for_each(|key| self.mark_changed(key));
         if due.is_empty() { earliest } else { Some(now) }
+    }
+
+    /// Whether a response to the fetch of this number belongs to the partition's present stream.
+    pub(super) fn is_current(&self, key: &TopicIdPartition, fetch_number: u64) -> bool {
+        self.with_current(key, fetch_number, |_| ()).is_some()
     }
 
     /// Passes the follower's rules to `update`, unless a response to the fetch of this number is outdated for them.

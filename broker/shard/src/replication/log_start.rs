@@ -26,7 +26,6 @@ pub(super) fn sync_and_report(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, partitio
             }
         }
         fetcher.work_ends();
-        fetcher.wake.notify_one();
     })
     .detach();
 }

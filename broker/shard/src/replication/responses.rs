@@ -49,10 +49,7 @@ pub(super) async fn handle(
         let key = key_of(&fetched);
         if fetched.error == ErrorCode::FencedLeaderEpoch {
             // The image that ends this epoch starts the next fetch.
-            if fetcher
-                .with_current(&key, answered.fetch_number, |_| ())
-                .is_some()
-            {
+            if fetcher.is_current(&key, answered.fetch_number) {
                 shard.replication.fetchers.unfollow(&key);
                 shard.replication.transfers.wake();
             }
@@ -251,7 +248,6 @@ fn spawn_repair(
             (Err(_), _) => fetcher.with(&key, |follower| follower.handle_failed(reactor::now())),
         }
         fetcher.work_ends();
-        fetcher.wake.notify_one();
     })
     .detach();
 }
@@ -283,10 +279,7 @@ fn needs_open_log(
 
 /// Pauses a partition until its log is open. The other partitions continue, and this one gets its records again.
 fn fetch_when_open(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, key: TopicIdPartition, answered: Answered) {
-    if fetcher
-        .with_current(&key, answered.fetch_number, |_| ())
-        .is_none()
-    {
+    if !fetcher.is_current(&key, answered.fetch_number) {
         return;
     }
     let (shard, fetcher, number) = (shard.clone(), fetcher.clone(), fetcher.number_of(&key));
@@ -301,7 +294,6 @@ fn fetch_when_open(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, key: TopicIdPartiti
             Err(code) => tracing::debug!(partition = key.partition.0, ?code, "cannot open a follower's log"),
         }
         fetcher.work_ends();
-        fetcher.wake.notify_one();
     })
     .detach();
 }
