@@ -119,7 +119,7 @@ async fn read_once(
     wanted_bytes: u64,
     now: Instant,
 ) -> Result<Vec<PartitionRead>, ShardGone> {
-    let (image, mut items, mut refused) = (shard.image(), Vec::new(), Vec::new());
+    let (image, mut asks) = (shard.image(), Asks::default());
     let conditions = Conditions {
         placement_version: shard.cluster.placement_version(),
         acl_version: context.acl_version(),
@@ -130,27 +130,15 @@ async fn read_once(
         read_committed: bounds.read_committed,
         rack: bounds.rack.clone(),
     };
-    subscription.select(
-        conditions,
-        wanted_bytes,
-        |topic, index, spec, waiter| match locate_partition(shard, context, &image, topic, index) {
-            Ok(key) => items.push((key, (spec, bounds.clone(), waiter))),
-            Err(code) => refused.push((items.len() + refused.len(), code)),
-        },
-    );
+    subscription.select(conditions, wanted_bytes, |topic, index, spec, waiter| {
+        let located = locate_partition(shard, context, &image, topic, index);
+        asks.push(located, (spec, bounds.clone(), waiter));
+    });
     drop(image);
-    if items.is_empty() && refused.is_empty() {
+    if asks.is_empty() {
         return Ok(Vec::new());
     }
-    let mut reads = scatter(shard, items, read_partition).await?;
-    if !refused.is_empty() {
-        let mut done = std::mem::take(&mut reads).into_iter();
-        for (position, code) in refused {
-            reads.extend(done.by_ref().take(position - reads.len()));
-            reads.push(PartitionRead::refused(code));
-        }
-        reads.extend(done);
-    }
+    let reads = asks.read(shard).await?;
     // A log must not close between two refreshes.
     let refresh_max = REFRESH_MAX.min(Duration::from_millis(shard.node.config.log.idle_ms / 2));
     subscription.note_reads(now, &reads, refresh_max);
@@ -166,15 +154,7 @@ async fn read_again(
     cut: Cut,
     reads: &mut [PartitionRead],
 ) -> Result<(), ShardGone> {
-    let located = subscription
-        .selected(cut.position)
-        .and_then(|(topic, index, spec)| {
-            Some((
-                locate_partition(shard, context, &shard.image(), topic, index).ok()?,
-                spec,
-            ))
-        });
-    let Some((key, spec)) = located else {
+    let Some((topic, index, spec)) = subscription.selected(cut.position) else {
         return Ok(());
     };
     let bounds = FetchBounds {
@@ -182,9 +162,11 @@ async fn read_again(
         at_least_one: false,
         ..bounds.clone()
     };
-    let items = vec![(key, (spec, bounds, FetchWaiter::once().0))];
+    let located = locate_partition(shard, context, &shard.image(), topic, index);
+    let mut asks = Asks::default();
+    asks.push(located, (spec, bounds, FetchWaiter::once().0));
     // Meanwhile, the records may have moved to the bucket, whose reads return at least one batch.
-    let read = scatter(shard, items, read_partition).await?.pop();
+    let read = asks.read(shard).await?.pop();
     if let Some(read) = read.filter(|read| read.bytes <= cut.max_bytes) {
         reads[cut.position] = read;
     }
@@ -206,6 +188,41 @@ fn locate_partition(
 }
 
 type Ask = (FetchSpec, FetchBounds, Arc<FetchWaiter>);
+
+/// The partitions that are read together.
+#[derive(Default)]
+struct Asks {
+    located: Vec<(TopicIdPartition, Ask)>,
+    /// The positions and errors of the partitions that this broker cannot read.
+    refused: Vec<(usize, ErrorCode)>,
+}
+
+impl Asks {
+    fn push(&mut self, located: Result<TopicIdPartition, ErrorCode>, ask: Ask) {
+        match located {
+            Ok(key) => self.located.push((key, ask)),
+            Err(code) => self.refused.push((self.located.len() + self.refused.len(), code)),
+        }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.located.is_empty() && self.refused.is_empty()
+    }
+
+    /// Reads each partition on its shard. The results have the order of [`Asks::push`].
+    async fn read(self, shard: &Rc<Shard>) -> Result<Vec<PartitionRead>, ShardGone> {
+        let mut reads = scatter(shard, self.located, read_partition).await?;
+        if !self.refused.is_empty() {
+            let mut done = std::mem::take(&mut reads).into_iter();
+            for (position, code) in self.refused {
+                reads.extend(done.by_ref().take(position - reads.len()));
+                reads.push(PartitionRead::refused(code));
+            }
+            reads.extend(done);
+        }
+        Ok(reads)
+    }
+}
 
 /// Pages fetched for one read before the shard itself waits for the disk. An index and a header need a few.
 /// More are needed only if the page cache is too small to keep them.
