@@ -266,6 +266,7 @@ impl FollowedPartitions {
                 .remove(key)
                 .is_some_and(|entry| entry.is_ready || entry.has_new_watermarks);
             self.turns.end(key);
+            self.awaiting_metadata.borrow_mut().remove(key);
         }
         if was_queued {
             for queue in [&self.ready, &self.new_watermarks] {
@@ -282,27 +283,7 @@ impl FollowedPartitions {
     ) {
         tracing::trace!(replica = %self.replica, broker_epoch = ?self.broker_epoch, topic_id = %key.topic_id,
             partition = key.partition.0, ?position, "follower's position");
-        let progress = {
-            let mut followed = self.followed.borrow_mut();
-            let entry = followed.entry(key).or_insert(Followed {
-                position,
-                stream: self.is_stream.then(|| Sending::new(Offset(position.offset))),
-                sent: Watermarks {
-                    high_watermark: -1,
-                    log_start: -1,
-                },
-                sent_part: None,
-                is_ready: false,
-                has_new_watermarks: false,
-                is_unconfirmed: false,
-            });
-            entry.position = position;
-            match &mut entry.stream {
-                Some(stream) => stream.handle_report(Offset(position.offset)),
-                None => entry.is_unconfirmed = false,
-            }
-            entry.progress()
-        };
+        let progress = self.note_position(key, position);
         if position.max_bytes < 0 {
             self.verify(shard, key, Offset(position.offset));
         }
@@ -323,6 +304,29 @@ impl FollowedPartitions {
             None if shard.partitions.known_remote_part(&key).is_some() => self.watermarks_changed(&key),
             None => {}
         }
+    }
+
+    /// Adds the partition to the session, or moves its position.
+    fn note_position(&self, key: TopicIdPartition, position: Position) -> Progress {
+        let mut followed = self.followed.borrow_mut();
+        let entry = followed.entry(key).or_insert(Followed {
+            position,
+            stream: self.is_stream.then(|| Sending::new(Offset(position.offset))),
+            sent: Watermarks {
+                high_watermark: -1,
+                log_start: -1,
+            },
+            sent_part: None,
+            is_ready: false,
+            has_new_watermarks: false,
+            is_unconfirmed: false,
+        });
+        entry.position = position;
+        match &mut entry.stream {
+            Some(stream) => stream.handle_report(Offset(position.offset)),
+            None => entry.is_unconfirmed = false,
+        }
+        entry.progress()
     }
 
     /// Verifies the segment that has `offset`. The follower gets no records of the partition meanwhile.
@@ -553,5 +557,50 @@ impl Follower for FollowedPartitions {
 
     fn is_closed(&self) -> bool {
         self.is_closed.get()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use types::PartitionId;
+    use uuid::Uuid;
+
+    use super::*;
+
+    /// Breaks in production: the leader's memory grows with each restart of a stream, while its follower grants no window.
+    #[test]
+    fn a_partition_leaves_the_queues_with_the_session() {
+        let name = FetcherName {
+            replica: 2,
+            client: "fetcher".to_owned(),
+        };
+        let facts = SessionFacts {
+            id: 1,
+            broker_epoch: 1,
+            is_stream: true,
+        };
+        let session = FollowedPartitions::new(0, &name, facts, Arc::default(), false);
+        let position = Position {
+            leader_epoch: 0,
+            offset: 0,
+            last_epoch: -1,
+            log_start: 0,
+            max_bytes: 1,
+        };
+        let enter = |key| {
+            session.note_position(key, position);
+            session.records_available(&key);
+            session.watermarks_changed(&key);
+            session.awaiting_metadata.borrow_mut().insert(key);
+        };
+        let [kept, restarted] = [0, 1].map(|index| TopicIdPartition::new(Uuid::nil(), PartitionId(index)));
+        enter(kept);
+        for _ in 0..3 {
+            enter(restarted);
+            session.forget(&[restarted]);
+        }
+        assert_eq!(session.ready.take(), [kept]);
+        assert_eq!(session.new_watermarks.take(), [kept]);
+        assert_eq!(session.awaiting_metadata.take(), HashSet::from([kept]));
     }
 }
