@@ -19,6 +19,7 @@ mod faults;
 mod first_requests;
 mod flapping;
 mod floods;
+mod follower_stream;
 mod full_disk;
 mod full_store;
 mod groups;
@@ -71,9 +72,10 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 49] = [
+static SCENARIOS: [Entry; 52] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
+    Entry::of::<follower_stream::FollowerStream>(),
     Entry::of::<predecessor::Predecessor>(),
     Entry::of::<lone_coordinator::LoneCoordinator>(),
     Entry::of::<cut_off::CutOff>(),
@@ -81,6 +83,8 @@ static SCENARIOS: [Entry; 49] = [
     Entry::of::<abandoned_shares::AbandonedShares>(),
     Entry::of::<checkpoint::Checkpoint>(),
     Entry::of::<costs::SlowDirectory>(),
+    Entry::of::<costs::BusyNeighbour>(),
+    Entry::of::<costs::ReturningFollower>(),
     Entry::of::<costs::DistantReplicas>(),
     Entry::of::<same_answers::Clocks>(),
     Entry::of::<same_answers::LastCopy>(),

@@ -1,15 +1,13 @@
 //! Counts the calls between the shards of three brokers, and their connections.
 
 use std::cell::Cell;
-use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
 use reactor::sim::seeds::Violation;
-use reactor::{SendChunk, Socket};
 
 use super::at_most;
+use super::scrape::{ADMIN_LISTENER, sum};
 use crate::access::{Access, Leaders};
 use crate::cluster::Cluster;
 use crate::plan::Plan;
@@ -17,9 +15,9 @@ use crate::producer::{Acks, Producer};
 use crate::scenario::Scenario;
 use crate::steps;
 
+const BROKERS: [usize; 3] = [0, 1, 2];
 const PARTITIONS: usize = 96;
 const RECORDS: u64 = 32;
-const ADMIN_PORT: u16 = 9644;
 const CALLS: &str = "ringlog_shard_calls_total";
 /// The scrapes, the clients and the other requests of brokers.
 const OTHER_CONNECTIONS_MAX: u64 = 16;
@@ -34,7 +32,7 @@ impl Scenario for ManyShards {
     fn plan(seed: u64) -> Plan {
         Plan {
             shards: if seed.is_multiple_of(2) { 16 } else { 64 },
-            properties: &["ringlog.admin.listener=0.0.0.0:9644"],
+            properties: &[ADMIN_LISTENER],
             ..Plan::quiet(3, PARTITIONS)
         }
     }
@@ -44,7 +42,7 @@ impl Scenario for ManyShards {
         steps::make_assigned_topic(cluster, crate::access::TOPIC, &[[0, 1, 2]; PARTITIONS])?;
         steps::check_writes(cluster)?;
         steps::step(cluster, Duration::from_secs(2))?;
-        let connections = sum(cluster, "ringlog_connections_accepted_total")?;
+        let connections = sum(cluster, &BROKERS, "ringlog_connections_accepted_total")?;
         at_most(
             "connections",
             connections,
@@ -115,28 +113,7 @@ fn calls_during(
     cluster: &mut Cluster,
     work: impl FnOnce(&mut Cluster) -> Result<(), Violation>,
 ) -> Result<u64, Violation> {
-    let before = sum(cluster, CALLS)?;
+    let before = sum(cluster, &BROKERS, CALLS)?;
     work(cluster)?;
-    Ok(sum(cluster, CALLS)? - before)
-}
-
-/// The sum of a metric over all brokers and labels.
-fn sum(cluster: &mut Cluster, metric: &'static str) -> Result<u64, Violation> {
-    let brokers = cluster.addresses();
-    steps::run(cluster, "the brokers are scraped", async move |_| {
-        let mut pages = BytesMut::new();
-        for broker in brokers {
-            let socket = Socket::connect(SocketAddr::new(broker.ip(), ADMIN_PORT))
-                .await
-                .expect("the admin port");
-            let request = Bytes::from_static(b"GET /metrics HTTP/1.0\r\n\r\n");
-            socket.send(vec![SendChunk::Bytes(request)]).await.expect("sent");
-            while socket.recv(&mut pages).await.expect("a page") > 0 {}
-        }
-        let pages = String::from_utf8_lossy(&pages);
-        let values = pages
-            .lines()
-            .filter_map(|line| line.strip_prefix(metric)?.rsplit(' ').next()?.parse::<f64>().ok());
-        values.reduce(|sum, value| sum + value).expect("the metric") as u64
-    })
+    Ok(sum(cluster, &BROKERS, CALLS)? - before)
 }

@@ -1,11 +1,16 @@
 //! A request costs what it touches: neither further shards nor a slow neighbour make it more expensive.
 
+mod busy_neighbour;
 mod distant_replicas;
 mod many_shards;
+mod returning_follower;
+mod scrape;
 mod slow_directory;
 
+pub use busy_neighbour::BusyNeighbour;
 pub use distant_replicas::DistantReplicas;
 pub use many_shards::ManyShards;
+pub use returning_follower::ReturningFollower;
 pub use slow_directory::SlowDirectory;
 
 use std::time::Duration;
