@@ -210,6 +210,12 @@ groups:
     annotations:
       summary: "The clock of {{ $labels.instance }} differs from that of most brokers by {{ $value | humanizeDuration }}"
       runbook: docs/operate/runbooks.md#ringlogclockskew
+  - alert: RinglogTaskPanicked
+    expr: ringlog_task_panics_total > 0
+    labels: {severity: warning}
+    annotations:
+      summary: "Tasks that have panicked on {{ $labels.instance }} since its start: {{ $value }}"
+      runbook: docs/operate/runbooks.md#ringlogtaskpanicked
   - alert: RinglogFewDescriptors
     expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) ringlog_ready
     for: 5m

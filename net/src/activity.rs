@@ -41,6 +41,8 @@ pub enum Question {
     Damage,
     /// Gets the milliseconds by which the broker's clock is ahead of most brokers, or 0 if they agree. Needs DESCRIBE on the cluster.
     Clock,
+    /// Gets the number of tasks that have panicked since the broker's start. Needs DESCRIBE on the cluster.
+    Panics,
     /// Gets the id of each impaired broker, with the cause as text. Needs DESCRIBE on the cluster.
     Impairments,
     /// Gets id and logged address of each voter that does not answer there: this broker, or a dedicated controller. Needs DESCRIBE on the cluster.

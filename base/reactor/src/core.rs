@@ -9,6 +9,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Wake, Waker};
 
 use crate::config::Backend;
@@ -119,7 +120,10 @@ pub(crate) fn panic_text(panic: &(dyn Any + Send)) -> &str {
 pub(crate) fn report_panic(panic: &(dyn Any + Send)) {
     let text = panic_text(panic);
     with(|core| {
-        Counters::add(&core.counters.tasks_panicked, 1);
+        core.counters
+            .tasks_panicked
+            .borrow()
+            .fetch_add(1, Ordering::Relaxed);
         #[cfg(feature = "simulation")]
         if let Some(driver) = core.driver.sim() {
             driver.note_panic(text);

@@ -1,6 +1,8 @@
 //! Counters of a reactor.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::core;
 
@@ -19,7 +21,7 @@ pub struct Metrics {
     pub sleeps: u64,
     /// Wakes of other, sleeping reactors.
     pub wakes_sent: u64,
-    /// Tasks that panicked.
+    /// Tasks that panicked. A reactor shares this count with the threads that it starts, so one number covers a whole broker.
     pub tasks_panicked: u64,
     /// Live tasks now, without the main future.
     pub tasks_live: u64,
@@ -47,7 +49,7 @@ pub(crate) struct Counters {
     pub(crate) turns: Cell<u64>,
     pub(crate) sleeps: Cell<u64>,
     pub(crate) wakes_sent: Cell<u64>,
-    pub(crate) tasks_panicked: Cell<u64>,
+    pub(crate) tasks_panicked: RefCell<Arc<AtomicU64>>,
     pub(crate) cold_reads: Cell<u64>,
     pub(crate) cold_bytes: Cell<u64>,
     pub(crate) cold_given_up: Cell<u64>,
@@ -68,7 +70,7 @@ pub fn metrics() -> Metrics {
             turns: core.counters.turns.get(),
             sleeps: core.counters.sleeps.get(),
             wakes_sent: core.counters.wakes_sent.get(),
-            tasks_panicked: core.counters.tasks_panicked.get(),
+            tasks_panicked: core.counters.tasks_panicked.borrow().load(Ordering::Relaxed),
             cold_reads: core.counters.cold_reads.get(),
             cold_bytes: core.counters.cold_bytes.get(),
             cold_given_up: core.counters.cold_given_up.get(),

@@ -171,6 +171,11 @@ fn start_thread(
     config: Config,
     main: Box<dyn FnOnce() -> LocalBoxFuture<'static, ()> + Send>,
 ) -> io::Result<ThreadHandle> {
+    let tasks_panicked = core::with(|core| core.counters.tasks_panicked.borrow().clone()).unwrap_or_default();
+    let main = move || {
+        core::current().counters.tasks_panicked.replace(tasks_panicked);
+        main()
+    };
     #[cfg(feature = "simulation")]
     if let Some(driver) = core::with(|core| core.driver.sim().cloned()).flatten() {
         let (thread, end) = sim::start_thread(&driver, &config.name, async move { main().await })?;

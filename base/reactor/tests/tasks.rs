@@ -106,6 +106,23 @@ on_both! {
     }
 }
 
+on_both! {
+    /// A broker reads the count on one thread, and must not miss a panic on another.
+    async fn threads_share_the_count_of_panics() {
+        let panic_once = async || {
+            let outcome = spawn(async { panic!("on purpose") }).outcome().await;
+            assert_eq!(outcome, Err::<(), _>(Lost::Panicked));
+        };
+        panic_once().await;
+        let thread = reactor::thread(reactor::Config::default(), move || async move {
+            panic_once().await;
+            assert_eq!(reactor::metrics().tasks_panicked, 2);
+        });
+        thread.expect("a thread").ended().await.expect("the thread sees both panics");
+        assert_eq!(reactor::metrics().tasks_panicked, 2);
+    }
+}
+
 /// A panic of main must reach the caller, but only after the kernel has finished with the tasks' memory.
 #[test]
 fn a_panic_of_main_is_passed_on_after_the_clean_up() {

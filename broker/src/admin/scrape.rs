@@ -45,6 +45,12 @@ pub async fn scrape(life: &Life, format: Format) -> Result<String, ScrapeError> 
         &[],
         f64::from(u8::from(life.roles == config::Roles::Controller)),
     );
+    all.counter(
+        "task_panics",
+        "Tasks that have panicked and were dropped, on all threads.",
+        &[],
+        reactor::metrics().tasks_panicked,
+    );
     cluster::control(life, &mut all);
     match life.running() {
         Some(running) => broker(&running, &mut all).await?,

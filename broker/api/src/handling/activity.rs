@@ -72,6 +72,9 @@ pub async fn answer(
         Some(Question::Clock) => context
             .require_on_cluster(AclOperation::Describe)
             .map(|()| activity::encode(&shard.node.session.clock().skew_ms())),
+        Some(Question::Panics) => context
+            .require_on_cluster(AclOperation::Describe)
+            .map(|()| activity::encode(&reactor::metrics().tasks_panicked)),
         Some(Question::Impairments) => context.require_on_cluster(AclOperation::Describe).map(|()| {
             let image = shard.image();
             let impaired = image

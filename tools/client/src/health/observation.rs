@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use config::{SettingDifference, SettingsComparison};
-use futures_util::future::{join, join5};
+use futures_util::future::{join, join3, join5};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_protocol::messages::{
@@ -59,6 +59,8 @@ pub struct Observation {
     pub missing_offsets: Vec<(i32, MissingOffsets)>,
     /// By how much each broker's clock is ahead of most brokers.
     pub clock_skews_ms: Vec<(i32, i64)>,
+    /// The number of tasks that have panicked on each broker since its start.
+    pub panic_counts: Vec<(i32, u64)>,
     /// With the cause.
     pub impaired_brokers: Vec<(i32, String)>,
     /// Empty also while a broker does not answer.
@@ -194,8 +196,8 @@ impl Observation {
         }
     }
 
-    /// Asks about buckets, damaged replicas, clocks, addresses, mirrors and impairments. Asks only brokers that have just described
-    /// their directories, so that a broker that hangs costs no second timeout.
+    /// Asks about buckets, damaged replicas, clocks, panics, addresses, mirrors and impairments. Asks only brokers that have just
+    /// described their directories, so that a broker that hangs costs no second timeout.
     async fn ask_ringlog(&mut self, cluster: &Cluster) {
         let mut brokers: Vec<i32> = self.directories.iter().map(|dir| dir.broker).collect();
         brokers.dedup();
@@ -209,6 +211,11 @@ impl Observation {
             let answer = cluster.ask_privately(broker, &Question::Clock).await.ok()??;
             let skew_ms: i64 = activity::decode(&answer)?;
             Some((broker, skew_ms))
+        };
+        let panic_count = async |broker| {
+            let answer = cluster.ask_privately(broker, &Question::Panics).await.ok()??;
+            let count: u64 = activity::decode(&answer)?;
+            Some((broker, count))
         };
         let moved = async |broker| {
             let answer = cluster
@@ -249,17 +256,22 @@ impl Observation {
                     .ok()??,
             )
         };
-        let (buckets, damage, clocks, links, (impaired, moved)) = join5(
+        let (buckets, damage, clocks, links, (impaired, moved, panic_counts)) = join5(
             join_all(brokers.iter().copied().map(bucket)),
             join_all(brokers.iter().copied().map(damage)),
             join_all(brokers.iter().copied().map(clock)),
             links,
-            join(impaired, join_all(voters.map(moved))),
+            join3(
+                impaired,
+                join_all(voters.map(moved)),
+                join_all(brokers.iter().copied().map(panic_count)),
+            ),
         )
         .await;
         self.moved_voters = moved.into_iter().flatten().flatten().collect();
         self.impaired_brokers = impaired.unwrap_or_default();
         self.clock_skews_ms = clocks.into_iter().flatten().collect();
+        self.panic_counts = panic_counts.into_iter().flatten().collect();
         self.links = links.unwrap_or_default();
         self.buckets = buckets.into_iter().flatten().collect();
         self.missing_offsets = damage.into_iter().flatten().flatten().collect();

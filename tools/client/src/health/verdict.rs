@@ -337,6 +337,17 @@ const RULES: &[Rule] = &[
         action: "produce them again, or restore them from a backup; the partition's folder keeps damaged bytes as *.damaged",
         find: |seen| missing_offsets(seen, |missing| missing.is_lost),
     },
+    // Only a restart ends this reason, so a rolling restart must not wait for it.
+    Rule {
+        code: "tasks_panicked",
+        status: Status::Healthy,
+        problem: "brokers on which a task has panicked, so some of their work may have stopped",
+        action: "report the log's lines with `panicked` as a bug, and restart these brokers one at a time",
+        find: |seen| {
+            let affected = seen.panic_counts.iter().filter(|(_, count)| *count > 0);
+            any(affected.map(|(id, count)| format!("{id} ({count} since its start)")))
+        },
+    },
     // All reasons about mirrors are notes. None makes it unsafe to stop a broker, so a rolling restart must not wait for them.
     Rule {
         code: "mirrors_stopped",
@@ -786,6 +797,13 @@ mod tests {
     fn a_skewed_clock_is_named() {
         let found = verdict(|seen| seen.clock_skews_ms = vec![(1, 0), (2, -90_000)]);
         assert_eq!(found, "degraded clocks_differ[2 (-90 s)]");
+    }
+
+    /// Breaks in production: a dropped task stays unnoticed, or it blocks the rolling restart that brings it back.
+    #[test]
+    fn a_broker_with_a_panic_is_named() {
+        let found = verdict(|seen| seen.panic_counts = vec![(1, 0), (2, 3)]);
+        assert_eq!(found, "healthy tasks_panicked[2 (3 since its start)]");
     }
 
     #[test]
