@@ -61,7 +61,7 @@ pub(super) fn objections(
         is_newcomer: false,
     });
     on_reactor(async {
-        let peers = node::cluster::quorum_wire::peers(connector);
+        let peers = membership::quorum_wire::peers(connector);
         let asked = others.into_iter().map(|(voter, endpoint)| {
             let answer = peers.ask(&endpoint, request.clone());
             async move {

@@ -176,7 +176,7 @@ fn check_other_voters(
     node: BrokerId,
     known: [&VoterSet; 2],
 ) -> Result<(), CommandError> {
-    let connector = Connector::to_control_threads(config, node::cluster::store::cluster_secret(config))
+    let connector = Connector::to_control_threads(config, membership::store::cluster_secret(config))
         .map_err(ServeError::from)?;
     let objections = objections(node, &connector, known)?;
     if objections.is_empty() {

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use clap::Args;
 use cli::CliError;
 use config::{BrokerConfig, Environment, Settings, mounted_properties};
-use node::logging::{Console, Log, Stream};
+use logging::{Console, Log, Stream};
 use ringlog::serve::Serving;
 
 use crate::error::CommandError;

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use clap::Args;
-use node::logging::Log;
+use logging::Log;
 
 use crate::error::CommandError;
 

@@ -15,7 +15,6 @@ use crate::cluster::connector::Connector;
 use crate::cluster::follower_contacts::FollowerContacts;
 use crate::listeners::Listeners;
 use crate::log_dirs::LogDirs;
-use crate::logging::LineLimit;
 use crate::machine::backends::ShardBackends;
 use crate::machine::memory::CacheLimit;
 use crate::machine::memory_plan::MemoryPlan;
@@ -23,8 +22,7 @@ use crate::machine::withheld_cpu::WithheldCpu;
 use crate::metrics::History;
 use crate::remote::RemoteStorage;
 use crate::throttles::Throttles;
-use crate::tls::Certificates;
-use crate::{BalanceHandle, MirrorHandle, RegistryHandle};
+use crate::{Extensions, LineLimit, RegistryHandle};
 
 /// Only the listeners and what is measured or counted change while the broker runs.
 #[derive(Debug)]
@@ -45,7 +43,6 @@ pub struct Node {
     pub rejection_log: RejectionLog,
     /// Limits the lines about topics that could not be created on their first use.
     pub failed_creations: LineLimit,
-    pub certificates: Arc<Certificates>,
     /// `None`: every client may do everything.
     pub authorizer: Option<Arc<Authorizer>>,
     /// The secret by which other brokers recognise this one.
@@ -65,6 +62,5 @@ pub struct Node {
     pub remote: Option<Arc<RemoteStorage>>,
     /// `None` while the schema registry is off.
     pub registry: Option<RegistryHandle>,
-    pub mirrors: MirrorHandle,
-    pub balancer: BalanceHandle,
+    pub extensions: Extensions,
 }

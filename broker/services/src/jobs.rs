@@ -1,8 +1,8 @@
 //! Runs the requests of a service's admin API on the main thread.
 
-use node::ServiceJob;
 use reactor::mailbox;
 use reactor::sync::Budget;
+use service_calls::ServiceJob;
 use types::Refusal;
 
 /// Requests of one kind that run at the same time. A guess.

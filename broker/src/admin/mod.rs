@@ -22,16 +22,18 @@ use std::rc::Rc;
 use config::{ADMIN_LISTENER, BrokerConfig};
 use futures_util::future::LocalBoxFuture;
 use guard::Verdict;
+use http_server::{Connection, Request, Response};
 use life::Readiness;
 pub use life::{Life, Running, Stage};
 use net::listener::Listener;
 use node::admission::{Rejected, RejectionLog};
-use node::http::{self, Connection, Limits, Request, Response};
+use node::machine::http_limits::HttpLimits;
 use node::metrics::Format;
-use question::{Answer, Question};
 use reactor::BackendChoice;
 use services::Service;
 use shard::{Shard, ShardId};
+
+use question::{Answer, Question};
 
 /// Serves the port as long as the process runs. `backend` is for the console's thread.
 #[cfg_attr(not(feature = "console"), allow(unused_variables))]
@@ -44,7 +46,7 @@ pub async fn run(listener: Listener, config: BrokerConfig, backend: BackendChoic
         console: crate::console::Console::new(backend),
     });
     let service = move |request, connection: &Connection| port.clone().respond(request, connection);
-    http::serve(listener, Limits::ADMIN, Rc::new(service)).await;
+    http_server::serve(listener, HttpLimits::ADMIN, Rc::new(service)).await;
 }
 
 struct Port {
@@ -140,7 +142,7 @@ async fn answer(question: Question, life: Rc<Life>) -> Option<Answer> {
             Err(error) => Answer::text(503, format!("{error}\n")),
         }),
         path => {
-            let group_id = http::decode_percent(path.strip_prefix("/groups/")?)?;
+            let group_id = http_server::decode_percent(path.strip_prefix("/groups/")?)?;
             Some(match life.running() {
                 Some(running) => match group_page::answer(&running, &group_id).await {
                     Ok(page) => page,

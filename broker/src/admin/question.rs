@@ -2,9 +2,9 @@
 
 use std::net::SocketAddr;
 
+use http_server::{Connection, Request, Response};
 use hyper::header::{self, HeaderValue};
 use hyper::{Method, StatusCode};
-use node::http::{self, Connection, Request, Response};
 use types::Principal;
 
 const HEAD_BYTES_MAX: usize = 8 * 1024;
@@ -37,7 +37,7 @@ impl Question {
             found.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned())
         };
         Question {
-            path: http::path_of(request).to_owned(),
+            path: http_server::path_of(request).to_owned(),
             authorization: values(header::AUTHORIZATION).next(),
             accept: values(header::ACCEPT).collect::<Vec<_>>().join(","),
             principal: connection.principal(),
@@ -73,7 +73,7 @@ impl Answer {
 impl From<Answer> for Response {
     fn from(answer: Answer) -> Response {
         let status = StatusCode::from_u16(answer.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let mut response = http::response(status, answer.content_type, answer.body);
+        let mut response = http_server::response(status, answer.content_type, answer.body);
         let (name, value) = match status {
             StatusCode::UNAUTHORIZED => (
                 header::WWW_AUTHENTICATE,

@@ -9,6 +9,8 @@ use engine::journal::JournalMetrics;
 use metadata::image::PartitionImage;
 use node::log_dirs::LogDirs;
 use node::metrics::{Format, Snapshot, render};
+use security::listeners::AuthenticationTable;
+use security::tls::Certificates;
 use shard::partition::Partition;
 use shard::{Router, Shard, ShardGone, ShardId};
 use types::{PartitionId, TopicIdPartition};
@@ -75,8 +77,8 @@ async fn broker(Running { node, main, services }: &Running, all: &mut Snapshot) 
         node.withheld_cpu.total(),
     );
     directories(&node.log_dirs, all);
-    node.certificates.collect(all);
-    node.listeners.collect(all);
+    node.extensions.get::<Arc<Certificates>>().collect(all);
+    AuthenticationTable::of(node).collect(all);
     services.iter().for_each(|service| service.collect(all));
     all.gauge("shards", "Shards of this broker.", &[], main.shard_count() as f64);
     // metrics that are equal on all shards, from one of them

@@ -5,9 +5,10 @@ use std::rc::Rc;
 
 use config::ConsoleMode;
 use futures_util::future::LocalBoxFuture;
+use http_server::{Connection, Request, Response};
 use hyper::header::{HeaderValue, LOCATION, RETRY_AFTER};
 use hyper::{Method, StatusCode};
-use node::http::{self, Connection, Request, Response};
+use security::listeners::AuthenticationTable;
 
 use super::guard::{self, Verdict};
 use super::question::Question;
@@ -29,7 +30,7 @@ impl Port {
     ) -> LocalBoxFuture<'static, Response> {
         if !request.uri().path().starts_with(console::ROOT) {
             // Relative, because a proxy may add a prefix.
-            let mut moved = http::text(StatusCode::FOUND, "see console/\n");
+            let mut moved = http_server::text(StatusCode::FOUND, "see console/\n");
             moved
                 .headers_mut()
                 .insert(LOCATION, HeaderValue::from_static("console/"));
@@ -41,7 +42,9 @@ impl Port {
             // The cluster's authentication replaces the guard of the port.
             Stage::Open(running)
                 if verdict != Verdict::Admitted
-                    && !running.node.listeners.entrances().requires_authentication =>
+                    && !AuthenticationTable::of(&running.node)
+                        .entrances()
+                        .requires_authentication =>
             {
                 let peer = connection.peer;
                 return Box::pin(async move { self.refuse(verdict, peer).await.into() });
@@ -57,7 +60,7 @@ impl Port {
             _ => Readiness::Closed("starting".to_owned()),
         };
         if !connection.keep() {
-            let mut busy = http::text(
+            let mut busy = http_server::text(
                 StatusCode::TOO_MANY_REQUESTS,
                 "the console has too many connections\n",
             );

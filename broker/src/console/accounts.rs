@@ -9,8 +9,8 @@ use futures_util::future::LocalBoxFuture;
 use net::sasl::check_password;
 use net::tls::CertificateDer;
 use node::admission::Rejected;
-use node::listeners::{Entrance, Entrances, ListenerAuthentication, Secrets};
 use ringlog_console::{Account, Browser, CLIENT_ID, Credential, Passwords};
+use security::listeners::{AuthenticationTable, Entrance, Entrances, ListenerAuthentication, Secrets};
 use shard::Shard;
 use types::{Principal, SaslMechanism};
 
@@ -40,7 +40,7 @@ pub async fn of_password(
     user: &str,
     password: &str,
 ) -> Option<Account> {
-    let entrances = broker.node.listeners.entrances();
+    let entrances = AuthenticationTable::of(&broker.node).entrances();
     let ways = entrances.password_ways(&browser.certificates);
     let mut denied = None;
     for &(authentication, mechanism) in &ways {
@@ -82,7 +82,9 @@ pub fn of_certificate(broker: Arc<LocalBroker>, browser: &Browser) -> Option<Acc
 }
 
 fn owner(broker: &LocalBroker, certificates: &[CertificateDer<'_>]) -> Option<Principal> {
-    broker.node.listeners.entrances().owner_of(certificates)
+    AuthenticationTable::of(&broker.node)
+        .entrances()
+        .owner_of(certificates)
 }
 
 /// `None`: the broker stops.
@@ -133,7 +135,7 @@ impl Credential for Password {
         Box::pin(async {
             // A listener gets new authentication settings whenever its users or mechanisms change.
             let (entrances, authentication) = (
-                self.broker.node.listeners.entrances(),
+                AuthenticationTable::of(&self.broker.node).entrances(),
                 &self.secrets.authentication,
             );
             let mut offered = entrances.authentication_for(&self.certificates).into_iter();

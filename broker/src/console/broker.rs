@@ -9,6 +9,7 @@ use net::actor::Actor;
 use net::transport::Transport;
 use node::Node;
 use ringlog_console::{Account, Broker, Browser, Passwords};
+use security::listeners::AuthenticationTable;
 
 use super::shards::Shards;
 use super::{accounts, dial};
@@ -46,11 +47,13 @@ impl Broker for LocalBroker {
     }
 
     fn requires_authentication(&self) -> bool {
-        self.node.listeners.entrances().requires_authentication
+        AuthenticationTable::of(&self.node)
+            .entrances()
+            .requires_authentication
     }
 
     fn passwords(&self, browser: &Browser) -> Passwords {
-        accounts::passwords(&self.node.listeners.entrances(), browser)
+        accounts::passwords(&AuthenticationTable::of(&self.node).entrances(), browser)
     }
 
     fn check_password<'a>(

@@ -10,6 +10,7 @@ use net::sasl::AuthenticationError;
 use net::transport::Transport;
 use node::Node;
 use node::cluster::connector::is_closed;
+use security::listeners::AuthenticationTable;
 use shard::Shard;
 use types::Principal;
 
@@ -50,7 +51,8 @@ pub async fn other(node: &Node, endpoint: &Endpoint, actor: &Actor) -> io::Resul
         },
     };
     // An ordinary connection has this broker's address and certificate. They grant nothing only where nobody is told apart.
-    let is_open_to_all = node.authorizer.is_none() && !node.listeners.entrances().requires_authentication;
+    let is_open_to_all =
+        node.authorizer.is_none() && !AuthenticationTable::of(node).entrances().requires_authentication;
     match is_open_to_all && actor.principal() == Principal::anonymous() {
         true => node.connector.connect_unproven(endpoint).await,
         false => Err(refusal(obstacle)),

@@ -6,10 +6,10 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use futures_util::stream::{self, StreamExt};
+use http_server::{Body, Connection, Request, Response};
 use hyper::StatusCode;
 use hyper::body::Body as _;
 use node::Node;
-use node::http::{self, Body, Connection, Request, Response};
 use reactor::{BackendChoice, mailbox, oneshot};
 use ringlog_console::Browser;
 use shard::Router;
@@ -90,7 +90,7 @@ impl Console {
             match response.await {
                 Ok(response) => response.map(|content| body_of(content, presence)),
                 // The handler has panicked, or the thread cannot start.
-                Err(oneshot::Dropped) => http::text(
+                Err(oneshot::Dropped) => http_server::text(
                     StatusCode::INTERNAL_SERVER_ERROR,
                     "the console has failed: see the broker's log\n",
                 ),

@@ -13,10 +13,13 @@ use metadata::image::{ClusterImage, ConfigResource, ResourceKind};
 use metadata::service::Registrar;
 use net::listener::Listener;
 use node::Node;
-use node::listeners::{Entrance, Entrances, ListenerAuthentication, OpenError, advertised, open};
+use node::cluster::tls::BrokerTls;
 use node::machine::address;
-use node::tls::{BrokerTls, Certificates, OfferedTls};
 use reactor::Task;
+use security::listeners::{
+    AuthenticationTable, Entrance, Entrances, ListenerAuthentication, OpenError, advertised, open,
+};
+use security::tls::{Certificates, OfferedTls};
 use shard::{Router, Shard, ShardId, topic_config};
 use types::LeanCollect;
 
@@ -255,9 +258,9 @@ impl OpenListeners {
     /// Tells the shards of the listeners, and their addresses to clients.
     pub fn publish(&self, node: &Node) {
         for (name, open) in &self.open {
-            node.listeners.opened(name, open.authentication.clone());
+            AuthenticationTable::of(node).opened(name, open.authentication.clone());
         }
-        node.listeners.set_entrances(self.entrances(node));
+        AuthenticationTable::of(node).set_entrances(self.entrances(node));
         let mut addresses = advertised(&self.settings, &self.bound());
         addresses.retain(|one| self.open.contains_key(&one.listener.name));
         node.listeners.advertise(addresses);
@@ -316,7 +319,7 @@ impl OpenListeners {
                 }
             };
             let closing = &mut |listener: &str| {
-                node.listeners.closed(listener);
+                AuthenticationTable::of(&node).closed(listener);
                 say_goodbye(&main, listener);
             };
             self.change(&node.config, overrides, closing).await;

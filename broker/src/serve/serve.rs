@@ -11,6 +11,9 @@ use std::time::Duration;
 use api::dispatch;
 use config::{ADMIN_LISTENER, BrokerConfig, ConsoleMode, Endpoint, IoBackend, StoreUrl};
 use futures_util::future::{Either, LocalBoxFuture, OptionFuture, select, select_all};
+use membership::control_channel::{self, Protection};
+use membership::quorum_wire::{self, Meeting, QuorumApis};
+use membership::store::{self, StoreConfigError};
 use metadata::acl::Authorizer;
 use metadata::controller::first_producer_ids;
 use metadata::image::ClusterImage;
@@ -21,19 +24,13 @@ use metadata::service::{
 use metadata::store::{ClusterSecret, Member, StoreConfig};
 use net::listener::Listener;
 use net::tls::ClientTlsError;
-use node::access::first_user;
-use node::admission;
-use node::admission::RejectionLog;
-use node::audit;
+use node::admission::{self, RejectionLog};
 use node::client_metrics::ClientMetrics;
 use node::cluster::connector::Connector;
-use node::cluster::control_channel::{self, Protection};
 use node::cluster::follower_contacts::FollowerContacts;
-use node::cluster::quorum_wire::{self, Meeting, QuorumApis};
 use node::cluster::reachability::Reachability;
-use node::cluster::store::{self, StoreConfigError};
 use node::cluster::transition::Transition;
-use node::listeners::{Listeners, OpenError};
+use node::listeners::Listeners;
 use node::log_dirs::{
     self, Checkpoint, DirIndex, Directories, FoundPartitions, Incarnations, Locked, ReplayProgress,
 };
@@ -49,9 +46,12 @@ use node::machine::withheld_cpu::WithheldCpu;
 use node::metrics::History;
 use node::remote::RemoteStorage;
 use node::throttles::Throttles;
-use node::tls::{self, Certificates, ListenerTlsError};
-use node::{BalanceHandle, MirrorHandle, Node, RegistryHandle};
+use node::{Extensions, Node, RegistryHandle, audit};
 use reactor::{BackendChoice, Task, oneshot};
+use security::first_user;
+use security::listeners::{AuthenticationTable, OpenError};
+use security::tls::{self, Certificates, ListenerTlsError};
+use service_calls::{BalanceHandle, MirrorHandle};
 use services::{Broker, Services};
 use shard::{Mesh, Router, Setup, topic_config};
 use tiered::bucket::{Bucket, OpenError as BucketOpenError};
@@ -361,7 +361,6 @@ async fn run_under<G>(
         follower_contacts: FollowerContacts::default(),
         rejection_log: RejectionLog::default(),
         failed_creations: Default::default(),
-        certificates,
         authorizer: authorizer(&config),
         connector,
         control_connector,
@@ -372,8 +371,11 @@ async fn run_under<G>(
         throttles: Throttles::default(),
         remote: remote.map(Arc::new),
         registry,
-        mirrors: MirrorHandle::default(),
-        balancer: BalanceHandle::default(),
+        extensions: Extensions::default()
+            .with(certificates)
+            .with(AuthenticationTable::default())
+            .with(MirrorHandle::default())
+            .with(BalanceHandle::default()),
         memory,
         cache_limit: CacheLimit::new(memory.cache_bytes, cores.len()),
         config: config.clone(),
@@ -729,7 +731,7 @@ fn member(config: &BrokerConfig, locked: &Locked, secret: &ClusterSecret) -> Mem
 /// The console's part of the ready line.
 fn console_port(config: &BrokerConfig, bound: Option<SocketAddr>) -> Option<String> {
     let tls = config.admin_security.tls.as_ref();
-    let url = node::http::url(config.admin_listener.as_ref()?, bound?, tls);
+    let url = http_server::url(config.admin_listener.as_ref()?, bound?, tls);
     let has_console = cfg!(feature = "console") && config.console.mode != ConsoleMode::Off;
     has_console.then(|| format!("console at {url}/console/"))
 }

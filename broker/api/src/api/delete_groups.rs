@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
+use audit::Change;
 use coordinator::group::DeleteGroup;
 use net::messages::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse};
-use node::audit::Change;
 use shard::Shard;
 use shard::coordinators::groups;
 use types::{AclOperation, ResourceType};

@@ -3,6 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use audit::Change;
 use engine::log::DeleteRecordsError;
 use kafka_protocol::messages::delete_records_request::DeleteRecordsPartition;
 use kafka_protocol::messages::delete_records_response::{
@@ -10,7 +11,6 @@ use kafka_protocol::messages::delete_records_response::{
 };
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use metadata::controller::InternalTopic;
-use node::audit::Change;
 use shard::Shard;
 use types::{AclOperation, Offset, ResourceType};
 use types::{ErrorCode, TopicIdPartition};

@@ -7,9 +7,9 @@ use std::rc::Rc;
 
 use kafka_protocol::messages::describe_quorum_response::{Listener, Node};
 use kafka_protocol::messages::{BrokerId, DescribeQuorumRequest, DescribeQuorumResponse};
+use membership::quorum_wire::{describe, describe_at_version, describe_refused};
 use metadata::quorum::{Description, ReplicaKey, ReplicaState, VoterSet};
 use node::cluster::connection_pool::QUORUM_TIMEOUT;
-use node::cluster::quorum_wire::{describe, describe_at_version, describe_refused};
 use node::log_dirs::DirIndex;
 use shard::Shard;
 use types::{AclOperation, DirectoryId, ErrorCode, ResourceType};

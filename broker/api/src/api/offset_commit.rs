@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
+use audit::Change;
 use net::messages::{
     OffsetCommitRequest, OffsetCommitResponse, OffsetCommitTopic, OffsetCommitTopicResponse,
 };
-use node::audit::Change;
 use shard::Shard;
 use shard::coordinators::groups;
 use types::{AclOperation, ResourceType};
@@ -62,7 +62,7 @@ fn audit(call: &Call, group_id: &str, asked: &[OffsetCommitTopic], answer: &[Off
     if stored.clone().next().is_none() {
         return;
     }
-    call.context.requester().committed_without_member(group_id, || {
+    audit::committed_without_member(&call.context.requester(), group_id, || {
         let stored: BTreeSet<(&str, i32)> = stored.collect();
         let offsets = asked.iter().flat_map(|topic| {
             let partitions = topic.partitions.iter();

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use audit::Change;
 use metadata::image::ClusterImage;
 use net::messages::{
     OffsetDeleteRequest, OffsetDeleteResponse, OffsetDeleteTopic, OffsetDeleteTopicResponse, PartitionError,
 };
-use node::audit::Change;
 use shard::Shard;
 use shard::coordinators::groups;
 use types::{AclOperation, ErrorCode, ResourceType};

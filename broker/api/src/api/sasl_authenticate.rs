@@ -8,6 +8,7 @@ use config::SaslSettings;
 use kafka_protocol::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use net::connection::{CloseReason, Reply};
 use net::sasl::{Denied, Progress, ServerAuthenticator, Session};
+use security::listeners::AuthenticationTable;
 use shard::Shard;
 use types::ErrorCode;
 
@@ -24,7 +25,7 @@ pub static API: Api = Api::new(36, "SaslAuthenticate", (0, 2), |shard, call| {
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: SaslAuthenticateRequest = call.decode()?;
     let connection = call.request.connection.clone();
-    let authentication = shard.node.listeners.authentication(&connection.listener);
+    let authentication = AuthenticationTable::of(&shard.node).authentication(&connection.listener);
     let renewal = connection
         .session
         .borrow_mut()

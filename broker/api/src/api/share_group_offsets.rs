@@ -3,6 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use audit::Change;
 use coordinator::group::record::{SharePartitions, TopicPartitions};
 use coordinator::group::{SharePartitionsChange, SharePartitionsRequest, SharePartitionsResponse};
 use coordinator::share::{Progress, Request as StateRequest, ShareKey};
@@ -18,7 +19,6 @@ use net::messages::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse, DescribedShareGroupOffsets,
     DescribedSharePartition, DescribedShareTopic,
 };
-use node::audit::Change;
 use shard::Shard;
 use shard::coordinators::{groups, share_states};
 use shard::shares;

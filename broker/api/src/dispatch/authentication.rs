@@ -17,9 +17,9 @@ use net::sasl::{
 };
 use net::transport::Transport;
 use node::access::{REVOKED, is_revoked};
-use node::listeners::{ClosedListener, ListenerAuthentication};
 use reactor::SendChunk;
 use reactor::sync::Budget;
+use security::listeners::{AuthenticationTable, ClosedListener, ListenerAuthentication};
 use shard::Shard;
 use types::{ErrorCode, Principal, SaslMechanism};
 
@@ -47,7 +47,7 @@ pub async fn authenticate(
     if connection.has_actor.get() || connection.principal.borrow().is_member() {
         return Ok(());
     }
-    let authentication = match shard.node.listeners.authentication(&connection.listener) {
+    let authentication = match AuthenticationTable::of(&shard.node).authentication(&connection.listener) {
         Ok(Some(authentication)) => authentication,
         Ok(None) => return Ok(()),
         Err(ClosedListener) => return Err(CloseReason::Shutdown),

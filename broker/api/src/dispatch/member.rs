@@ -7,6 +7,7 @@ use net::member_proof::{Judged, new_nonce};
 use node::access::RequestContext;
 use node::cluster::connection_pool::BROKER_CLIENT_ID;
 use node::cluster::transition::inter_broker_listener;
+use security::listeners::AuthenticationTable;
 use shard::Shard;
 use types::{AclOperation, CLUSTER_NAME, Principal, ResourceType};
 
@@ -69,7 +70,10 @@ pub(super) fn answer_act_as(shard: &Shard, request: &Request) -> Reply {
         return Reply::refuse("it wants to act as a user, with a malformed request");
     };
     // While authentication is introduced broker by broker, the other console may still admit everybody.
-    if actor.principal() == Principal::anonymous() && shard.node.listeners.entrances().requires_authentication
+    if actor.principal() == Principal::anonymous()
+        && AuthenticationTable::of(&shard.node)
+            .entrances()
+            .requires_authentication
     {
         return Verdict::NeedsAuthentication.frame(header.correlation_id).into();
     }

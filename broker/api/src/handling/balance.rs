@@ -1,12 +1,12 @@
 //! Authorizes the requests of the balancer's admin API, passes them to the service, and reports decommissions to the audit trail.
 
+use audit::Change;
 use balancer::{BalanceRequest, BalanceResponse, Selection, Status};
 use bytes::Bytes;
 use net::activity;
-use node::BalanceCall;
 use node::access::RequestContext;
-use node::audit::Change;
 use serde_json::Value;
+use service_calls::{BalanceCall, BalanceHandle};
 use shard::Shard;
 use types::{AclOperation, ErrorCode, Refusal, ResourceType};
 
@@ -45,12 +45,13 @@ async fn respond(
 ) -> Result<BalanceResponse, Refusal> {
     let (operation, topics) = needs(&call);
     authorize(context, operation, topics)?;
+    let balancer = shard.node.extensions.get::<BalanceHandle>();
     // The broker that the client has asked audits the request and hides topics, because only it knows the user.
     if call.is_forwarded {
-        return shard.node.balancer.ask(call).await;
+        return balancer.ask(call).await;
     }
     let change = change_of(&call.request);
-    let mut response = shard.node.balancer.ask(call).await;
+    let mut response = balancer.ask(call).await;
     audit(context, change.as_ref(), &response);
     if let Ok(BalanceResponse::Status(status)) = &mut response {
         hide(status, |topic| {

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
+use audit::Change;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
+use logging::ROOT;
 use metadata::controller::{ApiError, IncrementalAlterConfigsResource, IncrementalOperation};
-use node::audit::Change;
-use node::logging::{self, ROOT};
 use shard::Shard;
 use tracing::Level;
 use tracing::level_filters::LevelFilter;
@@ -168,7 +168,7 @@ fn level_named(name: &str) -> Result<LevelFilter, ApiError> {
 
 #[cfg(test)]
 mod tests {
-    use node::logging::fixtures::with_subscriber;
+    use logging::fixtures::with_subscriber;
     use tracing_subscriber::EnvFilter;
 
     use super::*;

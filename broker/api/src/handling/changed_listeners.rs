@@ -5,7 +5,7 @@
 use config::{ConfigError, ConfigView, Overrides, Resource, Write, changes_listeners};
 use metadata::controller::ApiError;
 use metadata::image::{ConfigResource, ResourceKind};
-use node::listeners::try_out;
+use security::listeners::try_out;
 use shard::{Shard, topic_config};
 use types::ErrorCode;
 

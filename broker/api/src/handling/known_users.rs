@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use metadata::delegation_token::TokenKey;
 use net::sasl::{Credentials, Identity, InvalidToken, KerberosService, ScramCredential, TokenCredential};
-use node::listeners::{self, ListenerAuthentication};
+use security::listeners::{self, ListenerAuthentication};
 use shard::Shard;
 use types::{Principal, ScramHash};
 

@@ -1,11 +1,11 @@
 //! Authorizes the requests of the admin API of mirrors, passes them to the service, and reports changes to the audit trail.
 
+use audit::Change;
 use config::MirrorLink;
 use mirror::{LinkChange, MirrorRequest, MirrorResponse, Refusal, RollbackStep, status};
-use node::MirrorCall;
 use node::access::RequestContext;
-use node::audit::Change;
 use serde_json::Value;
+use service_calls::{MirrorCall, MirrorHandle};
 use shard::Shard;
 use types::{AclOperation, ErrorCode, ResourceType};
 
@@ -28,7 +28,7 @@ pub async fn answer(
         request,
         visible_topics: context.for_coordinator().visible_topics,
     };
-    let mut response = shard.node.mirrors.ask(call).await;
+    let mut response = shard.node.extensions.get::<MirrorHandle>().ask(call).await;
     service_access::audit(context, change.as_ref(), &response);
     if let Ok(MirrorResponse::Status(links)) = &mut response {
         let may_describe = |of, name: &str| context.allows(AclOperation::Describe, of, name);

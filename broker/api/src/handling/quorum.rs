@@ -7,12 +7,12 @@ use config::{Endpoint, StoreUrl};
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_protocol::messages::{DescribeClusterRequest, DescribeQuorumRequest, TopicName};
 use kafka_protocol::protocol::{Encodable, HeaderVersion};
+use membership::quorum_wire::RaftVoterRequest;
 use metadata::controller::is_decommissioned;
 use metadata::quorum::VoterChange;
 use metadata::service::CONTROL_LISTENER;
 use net::messages::Throttled;
 use node::cluster::connection_pool::ask_voter;
-use node::cluster::quorum_wire::RaftVoterRequest;
 use shard::Shard;
 use types::{BrokerId, ErrorCode};
 

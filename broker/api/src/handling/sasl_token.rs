@@ -6,7 +6,7 @@ use bytes::Bytes;
 use config::SaslSettings;
 use kafka_protocol::messages::SaslAuthenticateResponse;
 use net::sasl::{Denied, bearer_token};
-use node::listeners::ListenerAuthentication;
+use security::listeners::ListenerAuthentication;
 use types::{ErrorCode, SaslMechanism};
 
 use super::reply::text;

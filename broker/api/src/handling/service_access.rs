@@ -1,7 +1,7 @@
 //! Authorization and auditing for the admin APIs of services, whose errors are [`Refusal`]s.
 
+use audit::Change;
 use node::access::RequestContext;
-use node::audit::Change;
 use types::{AclOperation, ErrorCode, Refusal, ResourceType};
 
 /// Requires the operation on the cluster and on each of the topics.
@@ -24,10 +24,10 @@ pub fn audit<T>(context: &RequestContext, change: Option<&Change>, response: &Re
     match (change, response) {
         (Some(change), Ok(_)) => {
             let client_id = context.connection.client_id.borrow().clone();
-            context.requester().changed(change, &client_id);
+            audit::changed(&context.requester(), change, &client_id);
         }
         (Some(_), Err(refusal)) if refusal.code == ErrorCode::RequestTimedOut => {
-            context.requester().may_have_changed();
+            audit::may_have_changed(&context.requester());
         }
         _ => {}
     }

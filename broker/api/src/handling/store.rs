@@ -1,8 +1,8 @@
 //! Authorizes and audits the requests about the metadata store.
 
+use audit::Change;
 use metadata::controller::{Request, Response, StoreCommand};
 use node::access::RequestContext;
-use node::audit::Change;
 use shard::Shard;
 use types::{AclOperation, ErrorCode, Refusal, StoreAction, StoreStatus};
 

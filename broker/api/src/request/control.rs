@@ -1,7 +1,7 @@
 //! Passes a client's request to the controller. The broker that handles the request reports its changes to the audit trail.
 
+use audit::{Asked, Change};
 use metadata::controller::{ApiError, Request, Response};
-use node::audit::{Asked, Change};
 use shard::Shard;
 use types::{ErrorCode, RequestOf};
 
@@ -23,7 +23,7 @@ impl Call {
         let asked = Asked::of(&request, &shard.image());
         let response = match self.ask_controller(shard, request).await {
             Err(error) if error.code == ErrorCode::RequestTimedOut && !matches!(asked, Asked::Nothing) => {
-                self.context.requester().may_have_changed();
+                audit::may_have_changed(&self.context.requester());
                 return Err(error);
             }
             answered => answered?,
@@ -36,8 +36,6 @@ impl Call {
 
     /// Logs a change that this client made, and records it in the audit topic.
     pub fn log(&self, change: &Change) {
-        self.context
-            .requester()
-            .changed(change, &self.request.header.client_id);
+        audit::changed(&self.context.requester(), change, &self.request.header.client_id);
     }
 }

@@ -2,10 +2,8 @@
 
 mod authorization;
 mod context;
-pub mod first_user;
 #[cfg(any(test, feature = "fixtures"))]
 pub mod fixtures;
-pub mod kerberos;
 mod revocation;
 mod token_credentials;
 

@@ -4,8 +4,8 @@
 use std::fmt::Display;
 use std::net::SocketAddr;
 
+use crate::LineLimit;
 use crate::audit::shortened;
-use crate::logging::LineLimit;
 
 /// A connection that was closed against its client's will.
 pub struct Rejected<'a> {

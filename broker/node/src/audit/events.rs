@@ -12,7 +12,7 @@ use super::repetitions::Repetitions;
 use super::trail::{AuditEvent, AuditTrail, Outcome, limited};
 
 /// The target of all audit lines, for `RUST_LOG`. It stays the same if modules get other names.
-pub(super) const AUDIT: &str = "ringlog::audit";
+pub const AUDIT: &str = "ringlog::audit";
 
 /// Different denials, and different failed authentications, that a shard remembers. A guess: more than one misconfigured
 /// application causes.
@@ -28,13 +28,13 @@ const REMEMBERED_CHARS_MAX: usize = 1000;
 
 /// An operation that a client wants to perform.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Access<'a> {
-    pub(super) principal: &'a Principal,
-    pub(super) host: IpAddr,
-    pub(super) client_id: &'a str,
-    pub(super) operation: AclOperation,
-    pub(super) resource: (ResourceType, &'a str),
-    pub(super) api: &'static str,
+pub struct Access<'a> {
+    pub principal: &'a Principal,
+    pub host: IpAddr,
+    pub client_id: &'a str,
+    pub operation: AclOperation,
+    pub resource: (ResourceType, &'a str),
+    pub api: &'static str,
 }
 
 /// An operation that outlives its request.
@@ -141,7 +141,7 @@ impl Audit {
         &self.trail
     }
 
-    pub(super) fn denied(&self, access: &Access<'_>) {
+    pub fn denied(&self, access: &Access<'_>) {
         self.denied.add(Operation::of(access));
     }
 
@@ -242,7 +242,7 @@ pub fn shortened(text: &str) -> &str {
 }
 
 /// A principal as the log names it.
-pub(super) fn logged(principal: &Principal) -> String {
+pub fn logged(principal: &Principal) -> String {
     limited(&principal.to_string(), PRINCIPAL_CHARS_MAX).to_owned()
 }
 

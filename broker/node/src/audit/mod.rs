@@ -1,22 +1,16 @@
-//! The audit trail: who changed the cluster, and what was allowed or denied. It goes to the log and to the topic `__ringlog_audit`.
+//! The queue of audit events on each shard. Every authorization may add one, so it belongs to the data plane.
 //!
-//! A request reports through its [`Requester`]. The [`Audit`] of its shard merges equal events and queues them, and `writer` appends them.
+//! A request reports through its [`Requester`]. The [`Audit`] of its shard merges equal events and queues them, and `writer` appends them
+//! to the topic `__ringlog_audit`. The crate `audit` adds the changes of the cluster.
 
-mod asked;
-mod balancer_event;
 mod batch;
-mod change;
 mod events;
-mod registry_requester;
 mod repetitions;
 mod requester;
 mod trail;
 mod writer;
 
-pub use asked::Asked;
-pub use balancer_event::BalancerEvent;
-pub use change::Change;
-pub use events::{Audit, shortened};
-pub use registry_requester::RegistryRequester;
+pub use events::{AUDIT, Access, Audit, logged, shortened};
 pub use requester::Requester;
+pub use trail::{AuditEvent, Outcome};
 pub use writer::{Broker, finish, flush, start};

@@ -15,8 +15,8 @@ use types::BrokerId;
 use crate::cluster::identities::Identities;
 use crate::cluster::member_names::MemberNames;
 use crate::cluster::reachability::Reachability;
+use crate::cluster::tls::BrokerTls;
 use crate::cluster::transition::Transition;
-use crate::tls::BrokerTls;
 
 const CLOSED: &str = "it closes the connection: has it the same settings of TLS and ringlog.cluster.secret?";
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use config::BrokerConfig;
 use reactor::FileUse;
 
-use crate::http::Limits;
+use crate::machine::http_limits::HttpLimits;
 
 /// Descriptors reserved for the logs: half, but at most this many. A guess: ten thousand partitions in use,
 /// and some readers of old segments.
@@ -23,13 +23,13 @@ const CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// Kafka connections that this process accepts, even if `max.connections` is higher. The limit of open files allows no more.
 pub fn connections_max(config: &BrokerConfig) -> u32 {
-    let admin = config.admin_listener.is_some().then_some(Limits::ADMIN);
-    let registry = config.registry.is_some().then_some(Limits::REGISTRY);
+    let admin = config.admin_listener.is_some().then_some(HttpLimits::ADMIN);
+    let registry = config.registry.is_some().then_some(HttpLimits::REGISTRY);
     connections_within(limit(), admin.into_iter().chain(registry))
 }
 
 /// The connection slots that an HTTP port gets. They count as connections of clients, so that they take no descriptor of the logs.
-pub fn http_limits(wanted: Limits) -> Limits {
+pub fn http_limits(wanted: HttpLimits) -> HttpLimits {
     http_limits_within(limit(), wanted)
 }
 
@@ -37,13 +37,13 @@ fn limit() -> u64 {
     reactor::file_use().map_or(ENOUGH, |used| used.limit)
 }
 
-fn connections_within(limit: u64, http_ports: impl IntoIterator<Item = Limits>) -> u32 {
+fn connections_within(limit: u64, http_ports: impl IntoIterator<Item = HttpLimits>) -> u32 {
     let slot_count = |wanted| http_limits_within(limit, wanted).connection_count() as u64;
     let kept = (limit / 2).min(KEPT_MAX) + http_ports.into_iter().map(slot_count).sum::<u64>();
     u32::try_from(limit.saturating_sub(kept)).unwrap_or(u32::MAX)
 }
 
-fn http_limits_within(limit: u64, wanted: Limits) -> Limits {
+fn http_limits_within(limit: u64, wanted: HttpLimits) -> HttpLimits {
     wanted.within(usize::try_from(limit / 16).unwrap_or(usize::MAX))
 }
 
@@ -96,10 +96,10 @@ mod tests {
     /// Breaks in production: idle connections of one client keep every partition from opening.
     #[test]
     fn logs_have_reserved_descriptors() {
-        let both = [Limits::ADMIN, Limits::REGISTRY];
+        let both = [HttpLimits::ADMIN, HttpLimits::REGISTRY];
         assert_eq!(connections_within(512, []), 256);
         assert_eq!(connections_within(1024, both), 512 - 63 - 64);
-        assert_eq!(connections_within(100_000, [Limits::ADMIN]), 67_232 - 320);
+        assert_eq!(connections_within(100_000, [HttpLimits::ADMIN]), 67_232 - 320);
         assert_eq!(connections_within(100_000, both), 67_232 - 320 - 1024);
         assert_eq!(connections_within(1 << 20, []), (1 << 20) - 32_768);
         let used = |open, limit| is_short(&Ok(FileUse { open, limit }));

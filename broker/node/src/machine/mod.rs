@@ -5,6 +5,7 @@ pub mod backends;
 pub mod cores;
 pub mod descriptors;
 pub mod disks;
+pub mod http_limits;
 pub mod kernel;
 pub mod memory;
 pub mod memory_plan;

@@ -4,10 +4,10 @@ use std::rc::Rc;
 
 use balancer::{Action, Step};
 use metadata::controller::{ApiError, BalanceCommand, BalanceStep};
-use node::audit::BalancerEvent;
 use shard::{Shard, ShardId};
 use types::{BrokerId, ErrorCode, PartitionEpoch, PartitionId, TopicIdPartition};
 
+use super::audit_event::BalancerEvent;
 use super::host::Host;
 use super::metrics::StepOutcome;
 use super::progress_log::ProgressLog;

@@ -8,10 +8,11 @@
 //! | `report` | main thread and shards | describes this broker's disks and replicas |
 //! | `term` | main thread of the controller's broker | decides when rounds and turns take place |
 //! | `round`, `actions` | the same | collects the reports of all brokers; sends a turn's actions to the controller |
-//! | `metrics`, `progress_log` | the same | metrics; log lines about finished moves and new obstacles |
+//! | `metrics`, `progress_log`, `audit_event` | the same | metrics; log lines about finished moves and new obstacles; the audit trail |
 //! | `background`, `facts` | helper thread | calls the rules with the facts of an image |
 
 mod actions;
+mod audit_event;
 mod background;
 mod decommission;
 mod facts;

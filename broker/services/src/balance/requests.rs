@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use balancer::{BalanceRequest, BalanceResponse, Status, Steps};
 use metadata::controller::BalanceCommand;
-use node::{BalanceCall, ServiceJob};
 use reactor::mailbox;
+use service_calls::{BalanceCall, ServiceJob};
 use types::{BrokerId, Offset, Refusal};
 
 use super::background::BackgroundBalancer;

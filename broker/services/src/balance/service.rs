@@ -11,6 +11,7 @@ use node::Node;
 use node::metrics::Snapshot;
 use reactor::mailbox;
 use reactor::sync::lock;
+use service_calls::BalanceHandle;
 
 use super::facts::has_work;
 use super::host::{CONTROLLER_POLL, Host};
@@ -48,7 +49,8 @@ impl Service for Balancing {
         let (sender, images) = mailbox::channel(1);
         *lock(&self.images) = Some(sender);
         reactor::spawn(supervise(host.clone(), images)).detach();
-        reactor::spawn(requests::serve(host, broker.node.balancer.connect())).detach();
+        let jobs = broker.node.extensions.get::<BalanceHandle>().connect();
+        reactor::spawn(requests::serve(host, jobs)).detach();
         Box::pin(async { Ok(None) })
     }
 

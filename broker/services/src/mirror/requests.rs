@@ -12,9 +12,9 @@ use metadata::image::ClusterImage;
 use mirror::status::{Partitions, merge};
 use mirror::topics::AdoptionBackoff;
 use mirror::{LinkChange, MirrorRequest, MirrorResponse, Refusal, RollbackStep};
-use node::{MirrorCall, ServiceJob};
 use reactor::join_all;
 use reactor::mailbox;
+use service_calls::{MirrorCall, ServiceJob};
 use types::ErrorCode;
 
 use super::catalog::{self, ConfigRefresh, SourceTopics, TopicsOutcome};

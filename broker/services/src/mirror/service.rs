@@ -9,6 +9,7 @@ use metadata::image::ClusterImage;
 use node::metrics::Snapshot;
 use reactor::mailbox;
 use reactor::sync::lock;
+use service_calls::MirrorHandle;
 use shard::Shard;
 
 use super::copy::Copiers;
@@ -45,7 +46,8 @@ impl Service for Mirrors {
         let (sender, images) = mailbox::channel(1);
         *lock(&self.images) = Some(sender);
         reactor::spawn(link_task::supervise(host.clone(), images)).detach();
-        reactor::spawn(requests::serve(host, broker.node.mirrors.connect())).detach();
+        let jobs = broker.node.extensions.get::<MirrorHandle>().connect();
+        reactor::spawn(requests::serve(host, jobs)).detach();
         Box::pin(async { Ok(None) })
     }
 

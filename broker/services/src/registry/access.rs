@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use audit::{Change, RegistryRequester};
 use metadata::acl::{AclEntries, Authorizer, Client};
 use node::Caller;
-use node::audit::{Change, RegistryRequester};
 use registry::{Action, Outcome, Resource, Response};
 use shard::{Shard, ShardId};
 use types::{AclOperation, CLUSTER_NAME, ResourceType};

@@ -54,7 +54,7 @@ impl Service for SchemaRegistry {
             thread.map_err(StartError::Thread)?;
             let bound = port.await.unwrap_or(Err(PortError::ThreadLost))?;
             Ok(config.registry.as_ref().and_then(|registry| {
-                let url = node::http::url(registry.listen.as_ref()?, bound?, registry.tls.as_ref());
+                let url = http_server::url(registry.listen.as_ref()?, bound?, registry.tls.as_ref());
                 Some(format!("schema registry at {url}"))
             }))
         })

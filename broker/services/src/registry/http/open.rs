@@ -2,12 +2,14 @@
 
 use std::net::SocketAddr;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use config::{REGISTRY_LISTEN, REGISTRY_LISTENER};
 use futures_util::FutureExt;
-use node::http::{self, Connection, Limits};
+use http_server::Connection;
 use node::machine::address::{self, ListenError};
-use node::tls::{self, ListenerTlsError};
+use node::machine::http_limits::HttpLimits;
+use security::tls::{self, Certificates, ListenerTlsError};
 
 use super::hosts::Hosts;
 use super::port::Port;
@@ -33,13 +35,14 @@ pub async fn open(host: Rc<Host>) -> Result<Option<SocketAddr>, PortError> {
     };
     let mut listener = address::bind(endpoint).await?;
     if let Some(settings) = &config.tls {
-        let certificates = &host.node.certificates;
+        let certificates = host.node.extensions.get::<Arc<Certificates>>();
         listener = listener.with_tls(tls::offer(REGISTRY_LISTENER, settings, certificates, None)?);
     }
     let bound = listener.local_addr();
     let port = Rc::new(Port::new(Hosts::new(config, bound), host.clone()));
     let service =
         move |request, connection: &Connection| port.clone().respond(request, connection).boxed_local();
-    reactor::spawn(http::serve(listener, Limits::REGISTRY, Rc::new(service))).detach();
+    let serving = http_server::serve(listener, HttpLimits::REGISTRY, Rc::new(service));
+    reactor::spawn(serving).detach();
     Ok(Some(bound))
 }

@@ -2,14 +2,15 @@
 
 use std::rc::Rc;
 
+use http_server::Connection;
 use hyper::StatusCode;
 use hyper::header::{self, AsHeaderName, HeaderValue};
 use hyper::http::request::Parts;
 use net::http::Origin;
 use node::Caller;
-use node::http::{self, Connection};
 use reactor::sync::Budget;
 use registry::{Code, Request, Response};
+use security::listeners::AuthenticationTable;
 use types::Principal;
 
 use super::body;
@@ -42,9 +43,9 @@ impl Port {
 
     pub fn respond(
         self: Rc<Port>,
-        request: http::Request,
+        request: http_server::Request,
         connection: &Connection,
-    ) -> impl Future<Output = http::Response> + use<> {
+    ) -> impl Future<Output = http_server::Response> + use<> {
         // When many applications start at once, those without a connection slot still get one answer for each connection.
         let _has_slot = connection.keep();
         let visitor = Visitor {
@@ -64,7 +65,7 @@ impl Port {
     }
 
     /// An error is a refusal of the port itself.
-    async fn answer(&self, request: http::Request, visitor: Visitor) -> Result<Response, Response> {
+    async fn answer(&self, request: http_server::Request, visitor: Visitor) -> Result<Response, Response> {
         let ((head, mut body), address) = (request.into_parts(), visitor.address);
         let principal = match self.admit(&head, visitor).await {
             Ok(principal) => principal,
@@ -102,7 +103,10 @@ impl Port {
             ));
         }
         // Under a foreign name, a browser sends no password, and TLS fails. So with authentication, any name may lead here.
-        if self.host.node.listeners.entrances().requires_authentication {
+        if AuthenticationTable::of(&self.host.node)
+            .entrances()
+            .requires_authentication
+        {
             return self.users.identify(visitor).await;
         }
         match self.names.foreign(&origin, &self.host.node) {
@@ -123,13 +127,13 @@ fn text(head: &Parts, name: impl AsHeaderName) -> Option<&str> {
     Some(head.headers.get(name)?.to_str().unwrap_or_default())
 }
 
-fn converted(answer: Response, unsent: &Unsent) -> http::Response {
+fn converted(answer: Response, unsent: &Unsent) -> http_server::Response {
     let Some(body) = unsent.admit(answer.body) else {
         let message = "Too many large answers wait for their clients: try again";
         return converted(Response::error(Code::Unavailable, message), unsent);
     };
     let status = StatusCode::from_u16(answer.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    let mut response = http::response(status, answer.content_type, body);
+    let mut response = http_server::response(status, answer.content_type, body);
     // Schemas are users' text. A browser must not take one for a page or a script.
     let never = HeaderValue::from_static("nosniff");
     response
@@ -139,7 +143,7 @@ fn converted(answer: Response, unsent: &Unsent) -> http::Response {
 }
 
 /// The connection closes: strangers keep no connection slot, and the rest of a body is no request.
-fn refused(refusal: Response, unsent: &Unsent) -> http::Response {
+fn refused(refusal: Response, unsent: &Unsent) -> http_server::Response {
     let mut response = converted(refusal, unsent);
     if response.status() == StatusCode::UNAUTHORIZED {
         let challenge = HeaderValue::from_static("Basic realm=\"ringlog\", charset=\"UTF-8\"");

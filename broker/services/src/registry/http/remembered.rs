@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use metadata::image::ClusterImage;
-use node::listeners::Entrances;
 use reactor::Instant;
+use security::listeners::Entrances;
 use types::{Principal, ScramHash};
 
 /// A guess: one for each application. Forgotten credentials are only checked again.

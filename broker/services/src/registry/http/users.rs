@@ -12,8 +12,8 @@ use net::sasl::{Checks, Fingerprints, check_password};
 use net::tls::CertificateDer;
 use node::RegistryUnavailable;
 use node::admission::Rejected;
-use node::listeners::{Entrances, ListenerAuthentication, Secrets};
 use registry::{Code, Response};
+use security::listeners::{AuthenticationTable, Entrances, ListenerAuthentication, Secrets};
 use shard::{Shard, ShardId};
 use types::{Principal, SaslMechanism};
 
@@ -93,12 +93,13 @@ impl Users {
     }
 
     fn recognize(&self, fingerprint: &Fingerprint) -> Option<Principal> {
-        let (entrances, image) = (self.host.node.listeners.entrances(), self.host.handle.image());
+        let entrances = AuthenticationTable::of(&self.host.node).entrances();
+        let image = self.host.handle.image();
         self.remembered.find(fingerprint, &entrances, &image)
     }
 
     async fn check(&self, visitor: &Visitor) -> Result<AuthenticatedUser, Response> {
-        let entrances = self.host.node.listeners.entrances();
+        let entrances = AuthenticationTable::of(&self.host.node).entrances();
         match visitor.authorization.as_ref().map(Proof::of) {
             Some(Some(Proof::Password { user, password })) => {
                 self.of_password(&entrances, visitor, &user, &password).await
