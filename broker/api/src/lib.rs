@@ -1,9 +1,7 @@
-//! The handlers of Kafka's APIs. [`dispatch`] authenticates a connection and finds the handler of each request in the table of `api`.
+//! The handlers of Produce, Fetch and the other APIs of the data plane, and the parts that all handlers are made of.
 
 mod api;
-pub mod dispatch;
-mod handling;
-mod request;
+pub mod handling;
+pub mod request;
 
-pub use handling::activity::keep_history;
-pub use handling::group_explanation;
+pub use api::{Answer, Api, Keeper, rows};

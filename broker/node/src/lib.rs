@@ -4,7 +4,6 @@
 pub mod access;
 pub mod admission;
 pub mod audit;
-pub mod client_metrics;
 pub mod cluster;
 mod extensions;
 mod line_limit;

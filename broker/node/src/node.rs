@@ -10,7 +10,6 @@ use types::BrokerId;
 use uuid::Uuid;
 
 use crate::admission::{Admissions, RejectionLog};
-use crate::client_metrics::ClientMetrics;
 use crate::cluster::connector::Connector;
 use crate::cluster::follower_contacts::FollowerContacts;
 use crate::listeners::Listeners;
@@ -19,7 +18,6 @@ use crate::machine::backends::ShardBackends;
 use crate::machine::memory::CacheLimit;
 use crate::machine::memory_plan::MemoryPlan;
 use crate::machine::withheld_cpu::WithheldCpu;
-use crate::metrics::History;
 use crate::remote::RemoteStorage;
 use crate::throttles::Throttles;
 use crate::{Extensions, LineLimit, RegistryHandle};
@@ -55,8 +53,6 @@ pub struct Node {
     pub withheld_cpu: WithheldCpu,
     pub memory: MemoryPlan,
     pub cache_limit: CacheLimit,
-    pub client_metrics: ClientMetrics,
-    pub history: History,
     pub throttles: Throttles,
     /// `None` without `ringlog.remote.url`.
     pub remote: Option<Arc<RemoteStorage>>,

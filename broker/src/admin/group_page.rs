@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use api::group_explanation;
+use admin_api::group_explanation;
 use coordinator::group::GroupCoordinator;
 use coordinator::{Coordinator, partition_for};
 use shard::{Shard, ShardGone, ShardId};

@@ -19,6 +19,7 @@ mod to_console;
 use std::net::SocketAddr;
 use std::rc::Rc;
 
+use admin_api::ClientMetrics;
 use config::{ADMIN_LISTENER, BrokerConfig};
 use futures_util::future::LocalBoxFuture;
 use guard::Verdict;
@@ -29,11 +30,10 @@ use net::listener::Listener;
 use node::admission::{Rejected, RejectionLog};
 use node::machine::http_limits::HttpLimits;
 use node::metrics::Format;
+use question::{Answer, Question};
 use reactor::BackendChoice;
 use services::Service;
 use shard::{Shard, ShardId};
-
-use question::{Answer, Question};
 
 /// Serves the port as long as the process runs. `backend` is for the console's thread.
 #[cfg_attr(not(feature = "console"), allow(unused_variables))]
@@ -124,7 +124,7 @@ async fn answer(question: Question, life: Rc<Life>) -> Option<Answer> {
         "/metrics/clients" => {
             let page = life
                 .running()
-                .map(|running| running.node.client_metrics.page(reactor::now()));
+                .map(|running| ClientMetrics::of(&running.node).page(reactor::now()));
             Some(Answer {
                 status: 200,
                 content_type: Format::Prometheus.content_type(),

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use api::dispatch;
+use admin_api::{ClientMetrics, History};
 use config::{ADMIN_LISTENER, BrokerConfig, ConsoleMode, Endpoint, IoBackend, StoreUrl};
 use futures_util::future::{Either, LocalBoxFuture, OptionFuture, select, select_all};
 use membership::control_channel::{self, Protection};
@@ -25,7 +25,6 @@ use metadata::store::{ClusterSecret, Member, StoreConfig};
 use net::listener::Listener;
 use net::tls::ClientTlsError;
 use node::admission::{self, RejectionLog};
-use node::client_metrics::ClientMetrics;
 use node::cluster::connector::Connector;
 use node::cluster::follower_contacts::FollowerContacts;
 use node::cluster::reachability::Reachability;
@@ -43,7 +42,6 @@ use node::machine::kernel;
 use node::machine::memory::CacheLimit;
 use node::machine::memory_plan::MemoryPlan;
 use node::machine::withheld_cpu::WithheldCpu;
-use node::metrics::History;
 use node::remote::RemoteStorage;
 use node::throttles::Throttles;
 use node::{Extensions, Node, RegistryHandle, audit};
@@ -366,14 +364,14 @@ async fn run_under<G>(
         control_connector,
         secret,
         withheld_cpu: WithheldCpu::default(),
-        client_metrics: ClientMetrics::default(),
-        history: History::default(),
         throttles: Throttles::default(),
         remote: remote.map(Arc::new),
         registry,
         extensions: Extensions::default()
             .with(certificates)
             .with(AuthenticationTable::default())
+            .with(ClientMetrics::default())
+            .with(History::default())
             .with(MirrorHandle::default())
             .with(BalanceHandle::default()),
         memory,
@@ -618,7 +616,7 @@ fn start_upkeep(node: &Arc<Node>, directories: &Directories, main: &Rc<Router>) 
         move |is_short| dirs.set_short_of_descriptors(is_short)
     }))
     .detach();
-    reactor::spawn(api::keep_history(node.clone(), main.clone())).detach();
+    reactor::spawn(admin_api::keep_history(node.clone(), main.clone())).detach();
     let measuring = node.clone();
     reactor::spawn(async move { measuring.withheld_cpu.watch().await }).detach();
     let limiting = node.clone();

@@ -16,9 +16,8 @@ use types::{AclOperation, ErrorCode, ResourceType};
 use uuid::Uuid;
 
 use super::Api;
-use super::describe_cluster::{OPERATIONS_NOT_ASKED, controller};
-use crate::handling::reachable_brokers::ReachableBrokers;
-use crate::handling::reply::{broker_ids, text, topic_name};
+use crate::handling::reachable_brokers::{ReachableBrokers, controller};
+use crate::handling::reply::{NO_LEADER, OPERATIONS_NOT_ASKED, broker_ids, text, topic_name};
 use crate::handling::{auto_create, cut_off, older_clients};
 use crate::request::{Call, EncodedList, Outcome};
 
@@ -27,8 +26,6 @@ pub static API: Api = Api::new(3, "Metadata", (0, 13), |shard, call| {
 })
 .needs(&[(AclOperation::Describe, ResourceType::Topic)]);
 
-/// Leader id of a partition without a leader.
-pub const NO_LEADER: i32 = -1;
 /// A shard describes so many partitions in about one time slice.
 const PARTITIONS_WITHOUT_PAUSE: usize = 256;
 

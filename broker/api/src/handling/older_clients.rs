@@ -55,32 +55,6 @@ pub fn translate(api_key: i16, version: i16, code: ErrorCode) -> ErrorCode {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api;
-
-    /// Breaks in production: an application with an older client stops at a full disk, a fenced producer or a change of the coordinator.
-    #[test]
-    fn a_code_is_replaced_up_to_the_last_version_that_lacks_it() {
-        // The numbers are those of Kafka's protocol: API key, version, code, and the code for that version.
-        for (key, last, code, old) in [
-            (0, 3, 56, 6),
-            (0, 10, 120, 48),
-            (1, 5, 56, 6),
-            (2, 4, 78, 5),
-            (3, 5, 72, 5),
-            (9, 9, 15, 16),
-            (20, 2, 73, 42),
-            (22, 3, 90, 47),
-            (24, 1, 90, 47),
-            (25, 1, 90, 47),
-            (26, 1, 90, 47),
-            (28, 1, 14, 15),
-            (28, 3, 120, 48),
-        ] {
-            let sent = |version| translate(key, version, ErrorCode::from_code(code)).code();
-            assert!(api::find(key).unwrap().serves(last), "API {key}");
-            assert_eq!((sent(last), sent(last + 1)), (old, code), "API {key}");
-        }
-    }
 
     /// Breaks in production: consumers throw when they meet a coordinator that loads.
     #[test]

@@ -2,10 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use kafka_protocol::messages;
 use metadata::image::{BrokerImage, ClusterImage, PartitionImage};
 use node::cluster::follower_contacts::SessionLapse;
-use shard::Shard;
+use shard::{Endpoint, Shard};
 use types::{BrokerId, DirectoryId, ErrorCode, LeanCollect};
+
+use super::reply::NO_CONTROLLER;
 
 /// The registered brokers as clients of one listener see them. Built once per request, used for every
 /// partition.
@@ -87,6 +90,14 @@ fn is_online(directory: DirectoryId, log_dirs: &[DirectoryId]) -> bool {
         DirectoryId::LOST => false,
         directory => log_dirs.is_empty() || log_dirs.contains(&directory),
     }
+}
+
+/// The broker that clients see as the controller. As in Kafka, any live broker will do, because all forward
+/// requests to the controller. Prefers this broker: the client can reach it.
+pub fn controller(live: &[Endpoint], own: BrokerId) -> messages::BrokerId {
+    let own = live.iter().find(|broker| broker.id == own.0);
+    own.or(live.first())
+        .map_or(NO_CONTROLLER, |broker| messages::BrokerId(broker.id))
 }
 
 #[cfg(test)]

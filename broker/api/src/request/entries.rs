@@ -16,7 +16,7 @@ pub const UNCOUNTED_BYTES_MAX: usize = 2048;
 impl Call {
     /// Decodes the body of an API that counts its own entries, and charges their memory. `parse` gets the version, the body
     /// and the most entries that it may allocate for. It returns their number with the request.
-    pub fn parse_counting<T>(
+    pub(crate) fn parse_counting<T>(
         &mut self,
         shard: &Shard,
         order: Order,

@@ -9,4 +9,5 @@ mod quota;
 pub use call::{Call, Hangup, Outcome};
 pub use encoded_list::EncodedList;
 pub use entries::UNCOUNTED_BYTES_MAX;
-pub use quota::{ChargedWork, bytes_at_once};
+pub use quota::ChargedWork;
+pub(crate) use quota::bytes_at_once;

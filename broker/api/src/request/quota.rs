@@ -24,7 +24,7 @@ const HEADER_BYTES: usize = 11;
 
 impl Call {
     /// The client's quota for `key`. Other brokers have none.
-    pub fn quota(&self, shard: &Shard, key: QuotaKey) -> Option<Quota> {
+    pub(crate) fn quota(&self, shard: &Shard, key: QuotaKey) -> Option<Quota> {
         let quotas = &shard.quotas;
         if !quotas.limits(key) {
             return None;
@@ -33,12 +33,12 @@ impl Call {
     }
 
     /// The size of the request, as long as nobody has taken its body.
-    pub fn request_bytes(&self) -> usize {
+    pub(crate) fn request_bytes(&self) -> usize {
         HEADER_BYTES + self.request.header.client_id.len() + self.request.body.len()
     }
 
     /// Counts bytes that the client has sent, or that it gets in any case. The connection's next request waits for the result.
-    pub async fn transferred(&self, shard: &Rc<Shard>, quota: &Quota, bytes: usize) {
+    pub(crate) async fn transferred(&self, shard: &Rc<Shard>, quota: &Quota, bytes: usize) {
         let _hold = self.context.connection.throttle.hold();
         let used = shard.use_quota(quota, |used| used.record(reactor::now(), bytes as f64));
         let delay = used.await.delay(reactor::now(), quota.limit);
@@ -46,7 +46,7 @@ impl Call {
     }
 
     /// Counts the records of a fetch, and decides whether the client gets them.
-    pub async fn fetched(&self, shard: &Rc<Shard>, quota: &Quota, bytes: u64) -> Delivery {
+    pub(crate) async fn fetched(&self, shard: &Rc<Shard>, quota: &Quota, bytes: u64) -> Delivery {
         let (now, amount) = (reactor::now(), bytes as f64);
         let used = shard.use_quota(quota, |used| used.record(now, amount)).await;
         let (delivery, delay) = delivery::decide(&used, now, bytes, quota.limit);

@@ -3,12 +3,11 @@
 mod dead_letters;
 mod format;
 mod histogram;
-mod history;
-mod lag_history;
 mod rebalances;
 mod shard;
 mod snapshot;
 mod statuses;
+mod traffic;
 mod upkeep;
 
 /// Limit on the groups of a broker that have metrics of their own, because a client may create groups in a loop.
@@ -19,10 +18,9 @@ pub const IDLE_SHARE_GROUPS_MAX: usize = 1_000;
 pub use dead_letters::DeadLetters;
 pub use format::Format;
 pub use histogram::Histogram;
-pub use history::{History, Sample, ShardSample, Traffic};
-pub use lag_history::{Backlog, GroupBacklog, LagHistory};
 pub use rebalances::Rebalances;
 pub use shard::ShardMetrics;
 pub use snapshot::{Snapshot, render};
 pub use statuses::Statuses;
+pub use traffic::Traffic;
 pub use upkeep::Upkeep;

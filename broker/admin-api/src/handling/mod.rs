@@ -1,0 +1,21 @@
+//! Steps that administrative handlers share, and the answers to the questions of ringlog's own tools.
+
+pub mod activity;
+pub mod altered;
+pub mod balance;
+pub mod broker_loggers;
+pub mod by_topic;
+pub mod changed_acls;
+pub mod changed_listeners;
+pub mod config_permission;
+pub mod cordon;
+mod damage;
+pub mod group_explanation;
+mod lag;
+mod metadata_log;
+pub mod mirror;
+pub mod quorum;
+mod service_access;
+pub mod store;
+pub mod tiers;
+pub mod token_requests;
