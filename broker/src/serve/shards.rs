@@ -7,7 +7,8 @@ use node::log_dirs::FoundPartitions;
 use reactor::{Backend, BackendChoice, ThreadHandle, oneshot};
 use shard::Setup;
 
-use super::serve::{ServeError, reactor_config};
+use super::error::ServeError;
+use super::process::reactor_config;
 
 pub(super) struct Shards {
     threads: Vec<ThreadHandle>,

@@ -9,7 +9,7 @@ use engine::planted::{self, Bug};
 use metadata::service::ServiceFault;
 use reactor::{File, OpenMode, disk};
 
-use super::serve::ServeError;
+use super::error::ServeError;
 
 /// Empty, so that it needs no block of a full disk.
 const FILE: &str = "ringlog-superseded";
