@@ -68,7 +68,14 @@ impl Levels {
 fn directives(chosen: &str) -> Vec<String> {
     if let Some(module) = chosen.trim().strip_prefix("ringlog::") {
         let suffixes = ["", "_node", "_shard", "_services", "_api"];
-        return suffixes.map(|suffix| format!("ringlog{suffix}::{module}")).into();
+        let in_each_crate = suffixes.map(|suffix| format!("ringlog{suffix}::{module}"));
+        return in_each_crate
+            .iter()
+            .flat_map(|one| with_moved_modules(one))
+            .collect();
+    }
+    if chosen.trim().starts_with("ringlog_") {
+        return with_moved_modules(chosen.trim());
     }
     let Some(rest) = chosen.trim().strip_prefix("control") else {
         return vec![chosen.to_owned()];
@@ -89,6 +96,41 @@ fn directives(chosen: &str) -> Vec<String> {
     }
     vec![chosen.to_owned()]
 }
+
+/// The directive, and the same for each module that has left its target.
+fn with_moved_modules(directive: &str) -> Vec<String> {
+    let (target, rest) = directive.split_at(directive.find(['=', '[']).unwrap_or(directive.len()));
+    let moved = MOVED_MODULES
+        .iter()
+        .filter_map(|(old, new)| match target.strip_prefix(old) {
+            Some(inner) => Some(format!("{new}{inner}{rest}")),
+            None => old.starts_with(target).then(|| format!("{new}{rest}")),
+        });
+    moved.chain([directive.to_owned()]).collect()
+}
+
+/// Modules that write to the log, with their names in 0.6.0 and today.
+const MOVED_MODULES: &[(&str, &str)] = &[
+    ("ringlog_api", "ringlog_admin_api"),
+    ("ringlog_api", "ringlog_coordinator_api"),
+    ("ringlog_api::dispatch", "ringlog_dispatch"),
+    ("ringlog_node::access::first_user", "ringlog_security::first_user"),
+    (
+        "ringlog_node::client_metrics",
+        "ringlog_admin_api::client_metrics",
+    ),
+    (
+        "ringlog_node::cluster::control_channel",
+        "ringlog_membership::control_channel",
+    ),
+    (
+        "ringlog_node::cluster::quorum_wire",
+        "ringlog_membership::quorum_wire",
+    ),
+    ("ringlog_node::http", "ringlog_http_server"),
+    ("ringlog_node::issuers", "ringlog_security::issuers"),
+    ("ringlog_node::tls", "ringlog_security::tls"),
+];
 
 #[cfg(test)]
 mod tests {
@@ -127,17 +169,25 @@ mod tests {
     /// Breaks in production: a `RUST_LOG` that was written for an earlier release selects nothing.
     #[test]
     fn the_logger_ringlog_covers_all_crates_of_the_broker() {
-        let has_debug = |chosen| {
+        let has_debug = |chosen: &str| {
             let subscriber = tracing_subscriber::fmt().with_env_filter(Levels::new(Some(chosen)).filter());
             with_subscriber(subscriber.finish(), || {
                 [
-                    tracing::enabled!(Level::DEBUG),
+                    tracing::enabled!(target: "ringlog_security::tls::listeners", Level::DEBUG),
                     tracing::enabled!(target: "ringlog_shard::replication::fetcher", Level::DEBUG),
                 ]
             })
         };
         assert_eq!(has_debug("ringlog=debug"), [true, true]);
-        assert_eq!(has_debug("ringlog::logging=debug"), [true, false]);
+        for tls in [
+            "ringlog::tls",
+            "ringlog_node",
+            "ringlog_node::tls::listeners",
+            "ringlog_security",
+        ] {
+            assert_eq!(has_debug(&format!("{tls}=debug")), [true, false], "{tls}");
+        }
+        assert_eq!(has_debug("ringlog_node::cluster=debug"), [false, false]);
         assert_eq!(has_debug("ringlog::replication=debug"), [false, true]);
     }
 }
