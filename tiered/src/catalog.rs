@@ -1,11 +1,11 @@
-//! Finds the uploaded segment of an offset or of a time, and loads its indexes. It keeps nothing: callers have their own caches.
+//! Finds the uploaded segment of an offset, and loads its indexes. It keeps nothing: callers have their own caches.
 //!
 //! A manifest may be older than the bucket. After [`CatalogError::is_missing`], load the manifest again: only the new one tells a log
 //! start that has moved from an object that is lost.
 
 use bytes::Bytes;
 use thiserror::Error;
-use types::{Offset, Timestamp};
+use types::Offset;
 
 use crate::bucket::{Bucket, BucketError, Version};
 use crate::format::{Entry, FormatError, Indexes, Manifest, ManifestItem, Page, PageEntry, PartitionFolder};
@@ -120,28 +120,6 @@ impl Catalog {
     #[reactor::boxed(?Send)]
     pub async fn last_entry(&self, manifest: &Manifest) -> Result<Option<Entry>, CatalogError> {
         self.entry_of(manifest, manifest.end.saturating_add(-1)).await
-    }
-
-    /// The first segment that ends after `from` and has a timestamp of at least `time`.
-    ///
-    /// Timestamps are not ordered, and that record may be below `from`. The caller then searches again from the segment's end.
-    #[reactor::boxed(?Send)]
-    pub async fn entry_at_time(
-        &self,
-        manifest: &Manifest,
-        time: Timestamp,
-        from: Offset,
-    ) -> Result<Option<Entry>, CatalogError> {
-        let fits = |entry: &Entry| entry.end > from && entry.max_timestamp >= time;
-        for page in &manifest.pages {
-            if page.end > from
-                && page.max_timestamp >= time
-                && let Some(entry) = self.page(page).await?.into_iter().find(fits)
-            {
-                return Ok(Some(entry));
-            }
-        }
-        Ok(manifest.entries.iter().copied().find(fits))
     }
 
     /// All segments, oldest first. It reads every page, and needs 80 bytes for each segment.

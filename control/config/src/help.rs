@@ -3,15 +3,6 @@
 use super::property::{Applies, Owner, Property};
 use super::table;
 
-/// The help text of a flag of `ringlog serve`, from the property that it sets.
-pub fn flag_help(flag: &str) -> Option<String> {
-    let row = table::rows(Owner::Broker).find(|row| row.flag == Some(flag))?;
-    let default = row
-        .default
-        .map_or_else(String::new, |default| format!(" [default: {default}]"));
-    Some(format!("{}{default} (property {})", row.documentation, row.name))
-}
-
 /// All broker properties that have an effect, with default and meaning, for `--set`.
 pub fn help() -> String {
     let mut text = String::new();
@@ -46,13 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn help_lists_flags_and_properties() {
-        let flag = flag_help("--node-id").unwrap();
-        assert!(
-            flag.contains("[default: 1]") && flag.contains("node.id"),
-            "{flag}"
-        );
-        assert_eq!(flag_help("--nonsense"), None);
+    fn help_lists_the_properties_that_have_an_effect() {
         let all = help();
         assert!(all.contains("  num.partitions=1  (int [1,...])"));
         assert!(

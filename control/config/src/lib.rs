@@ -118,7 +118,7 @@ pub use election::ElectionConfig;
 pub use environment::Environment;
 pub use error::{ConfigError, ConfigErrorKind};
 pub use group::{GroupConfig, OffsetReset};
-pub use help::{flag_help, help};
+pub use help::help;
 pub use kafka_image::{VariableNames, mounted_properties};
 pub use kerberos::KerberosSettings;
 pub use layers::Overrides;

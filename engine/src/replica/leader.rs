@@ -272,12 +272,6 @@ impl Leader {
         self.followers.is_empty()
     }
 
-    /// The members of the ISR, and those of a pending change.
-    pub fn maximal_isr(&self) -> impl Iterator<Item = BrokerId> {
-        let replicas = self.state.replicas.iter().map(|replica| replica.id);
-        replicas.filter(|id| self.counts(*id))
-    }
-
     /// Whether the high watermark waits for this follower. A throttle that delayed it would delay the producers.
     pub fn waits_for(&self, now: Instant, id: BrokerId) -> bool {
         let is_joining = |follower: &Follower| follower.broker.id == id && self.is_joining(now, follower);

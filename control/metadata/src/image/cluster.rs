@@ -123,13 +123,6 @@ impl ClusterImage {
         self.topic_ids.values().filter_map(|id| self.topics.get(id))
     }
 
-    /// All topics from `name` on, ascending, for the pages of DescribeTopicPartitions.
-    pub fn topics_from<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Arc<TopicImage>> {
-        self.topic_ids
-            .range::<str, _>((std::ops::Bound::Included(name), std::ops::Bound::Unbounded))
-            .filter_map(|(_, id)| self.topics.get(id))
-    }
-
     pub fn topic_count(&self) -> usize {
         self.topics.size()
     }

@@ -80,10 +80,6 @@ impl MemoryCluster {
         self.lock().revoke_leases(None);
     }
 
-    pub fn revoke_leases_of(&self, client: i32) {
-        self.lock().revoke_leases(Some(client));
-    }
-
     /// Number of transactions that changed something, and the bytes of their values, since the start.
     pub fn written(&self) -> (u64, u64) {
         let world = self.lock();
