@@ -4,9 +4,7 @@
 use crate::shell::{self, Done};
 use crate::{build, install};
 
-const CONSOLE_USAGE: &str = "\
-usage: cargo xtask console screenshots [FOLDER]   the two pictures of the manual; with a folder, every page in three looks
-       cargo xtask console figures                measure lists, searches, and what open consoles cost a producer";
+const CONSOLE_USAGE: &str = "usage: cargo xtask console screenshots [FOLDER]   the two pictures of the manual; with a folder, every page in three looks";
 
 pub fn tiered(rows: &[String]) -> Done {
     run(
@@ -36,7 +34,7 @@ pub fn balance(rows: &[String]) -> Done {
 
 pub fn console(arguments: &[String]) -> Done {
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    if !matches!(words[..], ["screenshots"] | ["screenshots", _] | ["figures"]) {
+    if !matches!(words[..], ["screenshots"] | ["screenshots", _]) {
         return Err(CONSOLE_USAGE.to_owned());
     }
     run("console", words[0], &arguments[1..], &["browser"])

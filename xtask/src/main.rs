@@ -38,7 +38,7 @@ usage: cargo xtask COMMAND
   fuzz-smoke [SECONDS]                       run each fuzz target under libFuzzer for a short time (default 15 s)
   compare [SET] [ROW]... [--quick]           measure ringlog and Apache Kafka (`compare help`)
   cluster [ROW]... [--quick]                 measure three brokers and three-node Kafka (`cluster help`)
-  console screenshots|figures                take the manual's pictures of the console, or measure it (`console help`)
+  console screenshots [FOLDER]               take the manual's pictures of the console (`console help`)
   tiered [ROW]...                            measure tiered storage: replay, compressed, folder, idle, outage, hot
   registry [ROW]...                          measure the schema registry: reads, load, check
   mirror [ROW]...                            measure mirrors, also against MirrorMaker 2: copy, distant, lag, cutover, idle
