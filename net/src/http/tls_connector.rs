@@ -11,10 +11,15 @@ use ureq::unversioned::transport::{
     Buffers, ConnectionDetails, Connector, Either, LazyBuffers, NextTimeout, Transport, TransportAdapter,
 };
 
-use crate::tls::{HostNameCheck, client_tls};
+use crate::tls::{HostNameCheck, TlsClient, client_tls};
 
 #[derive(Debug)]
-pub(super) struct TlsConnector(pub TlsSettings);
+pub(super) enum TlsConnector {
+    /// Reads the files for each connection, and so finds changed certificates.
+    Settings(Box<TlsSettings>),
+    /// `None` for a server without TLS.
+    Client(Option<TlsClient>),
+}
 
 impl<In: Transport> Connector<In> for TlsConnector {
     type Out = Either<In, Encrypted<In>>;
@@ -24,8 +29,10 @@ impl<In: Transport> Connector<In> for TlsConnector {
             Some(plain) if details.needs_tls() => plain,
             plain => return Ok(plain.map(Either::A)),
         };
-        // Reads files, and so finds changed certificates.
-        let client = client_tls(&self.0, HostNameCheck::Https).map_err(io::Error::other)?;
+        let client = match self {
+            TlsConnector::Settings(tls) => client_tls(tls, HostNameCheck::Https).map_err(io::Error::other)?,
+            TlsConnector::Client(client) => client.clone().ok_or(Error::TlsRequired)?,
+        };
         let host = details.uri.host().unwrap_or_default().trim_matches(['[', ']']);
         let name = ServerName::try_from(host.trim_end_matches('.').to_owned()).map_err(io::Error::other)?;
         // The first request makes the handshake.

@@ -105,7 +105,7 @@ fn ask(
     let connector = ().chain(ConnectProxyConnector::default()).chain(TcpConnector::default());
     let agent = Agent::with_parts(
         config,
-        connector.chain(TlsConnector(tls.clone())),
+        connector.chain(TlsConnector::Settings(Box::new(tls.clone()))),
         DefaultResolver::default(),
     );
     let text = Url::Http(url.clone()).to_string();

@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
-use net::http::{self, HttpError, Request, Response};
+use net::http::{self, HttpError, PageRequest, Response};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::cluster::resolve;
@@ -14,7 +14,7 @@ use super::security::Security;
 /// A page is an addition to a command's result, which should not wait long for it.
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// Longest response. A page about ten thousand members has two megabytes.
-const RESPONSE_BYTES_MAX: usize = 16 << 20;
+const RESPONSE_BYTES_MAX: u64 = 16 << 20;
 /// All but the unreserved characters of RFC 3986.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
@@ -40,7 +40,7 @@ pub enum PageError {
     #[error("{0}")]
     Connect(io::Error),
     #[error("{0}; is this the admin port, and does it have TLS?")]
-    Http(#[from] HttpError),
+    Http(HttpError),
     #[error("no response within {} ms", .0.as_millis())]
     Timeout(Duration),
 }
@@ -61,25 +61,43 @@ impl AdminPort {
         path: &str,
         timeout: Duration,
     ) -> Result<Response, PageError> {
-        let response = reactor::timeout(timeout, self.response(security, path)).await;
+        let response = reactor::timeout(timeout, self.response(security, path, timeout)).await;
         response.map_err(|_| PageError::Timeout(timeout))?
     }
 
-    async fn response(&self, security: &Security, target: &str) -> Result<Response, PageError> {
+    async fn response(
+        &self,
+        security: &Security,
+        target: &str,
+        timeout: Duration,
+    ) -> Result<Response, PageError> {
+        // The port would not apply the permissions of a dialer's user.
+        if security.dialer().is_some() {
+            return Err(PageError::Connect(io::ErrorKind::Unsupported.into()));
+        }
         let addresses = resolve(&self.address).await?;
-        let host = self.address.rsplit_once(':').map_or("", |(host, _)| host);
-        let connect = |address| security.connect_to_admin_port(address, host, self.has_tls);
-        let connected = reactor::connect_to_any(&addresses, connect).await;
-        let (transport, authorization) = connected.map_err(|error| match error.kind() {
-            io::ErrorKind::Unsupported if self.has_tls => PageError::NoTrust,
-            _ => PageError::Connect(error),
-        })?;
-        let page = Request {
-            target,
-            host: &self.address,
-            authorization,
+        let tls = self
+            .has_tls
+            .then(|| security.admin_tls().ok_or(PageError::NoTrust));
+        // A password does not cross the network without TLS.
+        let is_private = self.has_tls || addresses.iter().all(|address| address.ip().is_loopback());
+        let page = PageRequest {
+            authority: self.address.clone(),
+            addresses,
+            target: target.to_owned(),
+            tls: tls.transpose()?.cloned(),
+            authorization: security
+                .admin_authorization()
+                .filter(|_| is_private)
+                .map(str::to_owned),
+            body_bytes_max: RESPONSE_BYTES_MAX,
+            timeout,
         };
-        Ok(http::ask(&transport, page, RESPONSE_BYTES_MAX).await?)
+        http::get_page(page).await.map_err(|error| match error {
+            HttpError::Connect(error) => PageError::Connect(error),
+            HttpError::Timeout => PageError::Timeout(timeout),
+            HttpError::Exchange(_) => PageError::Http(error),
+        })
     }
 }
 

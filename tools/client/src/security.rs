@@ -164,7 +164,11 @@ impl Security {
         if self.dialer.is_some() {
             return Err(io::ErrorKind::Unsupported.into());
         }
-        open(self.tls.as_ref(), address, host).await
+        match &self.tls {
+            None => Transport::connect(address).await,
+            // An IPv6 address has brackets around it.
+            Some(tls) => Transport::connect_tls(address, host.trim_matches(['[', ']']), tls).await,
+        }
     }
 
     /// `host`: the name that the user or the cluster gave this address.
@@ -190,25 +194,14 @@ impl Security {
         Ok((transport, lifetime))
     }
 
-    /// Connects to the admin port of a broker. Returns the header `Authorization`, if there is a user for it. A password
-    /// does not cross the network without TLS.
-    ///
-    /// # Errors
-    /// Also if the port has TLS, and the file has no trusted certificates.
-    pub async fn connect_to_admin_port(
-        &self,
-        address: SocketAddr,
-        host: &str,
-        has_tls: bool,
-    ) -> io::Result<(Transport, Option<&str>)> {
-        let tls = self.admin_tls.as_ref().filter(|_| has_tls);
-        // That port would not apply the permissions of a dialer's user.
-        if self.dialer.is_some() || (has_tls && tls.is_none()) {
-            return Err(io::ErrorKind::Unsupported.into());
-        }
-        let user = self.admin_user.as_ref().map(|user| user.0.as_str());
-        let user = user.filter(|_| has_tls || address.ip().is_loopback());
-        Ok((open(tls, address, host).await?, user))
+    /// The trust for the admin port of a broker.
+    pub(super) fn admin_tls(&self) -> Option<&TlsClient> {
+        self.admin_tls.as_ref()
+    }
+
+    /// The header `Authorization` for the admin port of a broker.
+    pub(super) fn admin_authorization(&self) -> Option<&str> {
+        self.admin_user.as_ref().map(|user| user.0.as_str())
     }
 }
 
@@ -216,15 +209,5 @@ fn in_file(path: &Path, source: SettingsError) -> SecurityError {
     SecurityError::Properties {
         path: path.to_owned(),
         source,
-    }
-}
-
-async fn open(tls: Option<&TlsClient>, address: SocketAddr, host: &str) -> io::Result<Transport> {
-    match tls {
-        None => Transport::connect(address).await,
-        Some(tls) => {
-            let host = host.trim_matches(['[', ']']); // around IPv6 addresses
-            Transport::connect_tls(address, host, tls).await
-        }
     }
 }
