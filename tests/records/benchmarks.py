@@ -95,7 +95,7 @@ def run(t, tools, broker):
         assert figures["consumers"]["records"] == accounted(figures) > 1048, figures
         assert figures["consumers"]["max_us"] >= figures["backlog"]["built_s"] * 1e6 / 2, figures
         assert log.read_text().count("Tag=end-to-end,") == len(figures["series"]), log.read_text()
-        assert finished([RINGLOG, "bench", "report", saved, saved]).stdout.count(b"<path") == 12
+        assert finished([RINGLOG, "bench", "report", saved, saved]).stdout.count(b"<g ") == 12
         assert b"ringlog-bench-" not in tools.kcat("-L")
         assert "producerate" in tools.refusal("bench", "run", WORKLOADS / "steady.yaml", "--set", "producerate=5")
 

@@ -1,7 +1,8 @@
 //! Draws the ratios of the summary as bars in an SVG.
 //!
-//! The scale is logarithmic, so a factor of two has the same length whichever broker wins. The picture has its own background, because it
-//! cannot know the colours of the page that shows it.
+//! The scale is logarithmic, so a factor of two has the same length whichever broker wins.
+
+use chart::{Anchor, Attributes, Svg};
 
 use super::broker::Contender;
 use super::case::Disk;
@@ -19,6 +20,7 @@ const DOUBLINGS_MAX: f64 = 3.0;
 /// Blue and orange differ for colour-blind readers, too.
 pub const BLUE: &str = "#0969da";
 pub const ORANGE: &str = "#c4510a";
+pub const AXIS: Attributes<'static> = &[("stroke", "#59636e")];
 const OURS: &str = BLUE;
 const THEIRS: &str = ORANGE;
 
@@ -31,67 +33,41 @@ pub fn svg(figures: &Figures, rival: Contender) -> String {
     let marks = Vec::from_iter(Mark::ALL.into_iter().filter(|mark| signs.contains(mark.sign())));
     let bottom = HEAD_HEIGHT + LINE_HEIGHT * lines.len() as f64;
     let height = bottom + LINE_HEIGHT * marks.len() as f64 + 10.0;
-    let mut out = begin(width, height);
-    out.extend([
-        text(
-            axis(1) - 8.0,
-            20.0,
-            "end",
-            THEIRS,
-            &format!("← {} is better", rival.name()),
-        ),
-        text(axis(1) + 8.0, 20.0, "start", OURS, "ringlog is better →"),
-    ]);
+    let mut svg = Svg::picture((width, height));
+    let theirs = format!("← {} is better", rival.name());
+    svg.text((axis(1) - 8.0, 20.0), Anchor::End, &theirs, &[("fill", THEIRS)]);
+    svg.text(
+        (axis(1) + 8.0, 20.0),
+        Anchor::Start,
+        "ringlog is better →",
+        &[("fill", OURS)],
+    );
     for (index, line) in lines.iter().enumerate() {
         let top = HEAD_HEIGHT + LINE_HEIGHT * index as f64;
         if index.is_multiple_of(2) {
-            out.push(format!(
-                r##"<rect y="{top}" width="{width}" height="{LINE_HEIGHT}" fill="#f3f5f7"/>"##
-            ));
+            svg.rectangle((0.0, top), (width, LINE_HEIGHT), &[("fill", "#f3f5f7")]);
         }
         let label = format!("{} ({})", line.what, line.unit);
-        out.push(text(10.0, top + 15.0, "start", "inherit", &label));
+        svg.text((10.0, top + 15.0), Anchor::Start, &label, &[]);
         for (panel, cell) in line.cells.iter().enumerate() {
-            let lead = |ratio: f64| if line.unit == RATE { ratio } else { 1.0 / ratio };
-            let ratio = cell.ratio().filter(|ratio| *ratio > 0.0);
-            out.extend(ratio.map(|ratio| bar(axis(panel), top, lead(ratio), &cell.signs())));
+            if let Some(ratio) = cell.ratio().filter(|ratio| *ratio > 0.0) {
+                let lead = if line.unit == RATE { ratio } else { 1.0 / ratio };
+                bar(&mut svg, axis(panel), top, lead, &cell.signs());
+            }
         }
     }
     for (panel, (disk, column)) in panels.iter().enumerate() {
-        let x = axis(panel);
-        out.push(text(
-            x,
-            HEAD_HEIGHT - 26.0,
-            "middle",
-            "inherit",
-            &format!("{} disk:", disk.name()),
-        ));
-        out.push(text(x, HEAD_HEIGHT - 10.0, "middle", "inherit", column));
-        out.push(format!(
-            r##"<path d="M{x} {HEAD_HEIGHT}V{bottom}" stroke="#59636e"/>"##
-        ));
+        let (x, disk) = (axis(panel), format!("{} disk:", disk.name()));
+        svg.text((x, HEAD_HEIGHT - 26.0), Anchor::Middle, &disk, &[]);
+        svg.text((x, HEAD_HEIGHT - 10.0), Anchor::Middle, column, &[]);
+        svg.line((x, HEAD_HEIGHT), (x, bottom), AXIS);
     }
     for (index, mark) in marks.iter().enumerate() {
         let legend = format!("{} {}", mark.sign(), mark.meaning());
-        out.push(text(
-            10.0,
-            bottom + LINE_HEIGHT * (index + 1) as f64,
-            "start",
-            "inherit",
-            &legend,
-        ));
+        let y = bottom + LINE_HEIGHT * (index + 1) as f64;
+        svg.text((10.0, y), Anchor::Start, &legend, &[]);
     }
-    out.join("\n") + "\n</svg>\n"
-}
-
-/// The first elements of a picture.
-pub fn begin(width: f64, height: f64) -> Vec<String> {
-    vec![
-        format!(
-            r##"<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}" font-family="sans-serif" font-size="12" fill="#1f2328">"##
-        ),
-        format!(r##"<rect width="{width}" height="{height}" rx="6" fill="#fff"/>"##),
-    ]
+    svg.finish()
 }
 
 /// The position of a panel's line of equal figures.
@@ -100,29 +76,16 @@ fn axis(panel: usize) -> f64 {
 }
 
 /// A bar to the right if `lead` is above 1, else to the left. Its label stands on the other side of the axis.
-fn bar(axis: f64, top: f64, lead: f64, marks: &str) -> String {
+fn bar(svg: &mut Svg, axis: f64, top: f64, lead: f64, marks: &str) {
     let length = (lead.log2().abs().min(DOUBLINGS_MAX) * DOUBLING).round();
     let (x, colour, factor, label_x, anchor) = match lead >= 1.0 {
-        true => (axis, OURS, lead, axis - 5.0, "end"),
-        false => (axis - length, THEIRS, 1.0 / lead, axis + 5.0, "start"),
+        true => (axis, OURS, lead, axis - 5.0, Anchor::End),
+        false => (axis - length, THEIRS, 1.0 / lead, axis + 5.0, Anchor::Start),
     };
     let digits = usize::from(factor < 10.0);
-    let label = text(
-        label_x,
-        top + 15.0,
-        anchor,
-        colour,
-        &format!("{factor:.digits$}×{marks}"),
-    );
-    format!(
-        r#"<rect x="{x}" y="{}" width="{length}" height="14" fill="{colour}"/>{label}"#,
-        top + 4.0
-    )
-}
-
-pub fn text(x: f64, y: f64, anchor: &str, colour: &str, content: &str) -> String {
-    let content = content.replace('&', "&amp;").replace('<', "&lt;");
-    format!(r#"<text x="{x}" y="{y}" text-anchor="{anchor}" fill="{colour}">{content}</text>"#)
+    let label = format!("{factor:.digits$}×{marks}");
+    svg.rectangle((x, top + 4.0), (length, 14.0), &[("fill", colour)]);
+    svg.text((label_x, top + 15.0), anchor, &label, &[("fill", colour)]);
 }
 
 #[cfg(test)]

@@ -1,8 +1,10 @@
 //! `compare shards`: ringlog's throughput and CPU time against its number of shards, as one chart.
 
+use chart::{Anchor, Scale, Svg};
+
 use super::broker::Contender;
 use super::case::{Case, Disk, Durability};
-use super::chart::{self, BLUE, ORANGE};
+use super::chart::{AXIS, BLUE, ORANGE};
 use super::figures::{CPU, Figures, RATE, number};
 use super::options::Options;
 use super::row::Row;
@@ -50,21 +52,19 @@ pub fn run(options: &Options) -> Done {
 /// `measured` has the figures of each of [`SHARD_COUNTS`].
 fn svg(measured: &[Figures]) -> String {
     let width = PANEL_WIDTH * ROWS.len() as f64;
-    let mut out = chart::begin(width, LEGEND_HEIGHT + PANEL_HEIGHT * UNITS.len() as f64);
-    out.push(chart::text(
-        width / 2.0 - 8.0,
-        20.0,
-        "end",
-        colour(Disk::Local),
-        "local disk",
-    ));
-    out.push(chart::text(
-        width / 2.0 + 8.0,
-        20.0,
-        "start",
-        colour(Disk::Cloud),
-        "cloud disk",
-    ));
+    let mut svg = Svg::picture((width, LEGEND_HEIGHT + PANEL_HEIGHT * UNITS.len() as f64));
+    for (disk, shift, anchor) in [
+        (Disk::Local, -8.0, Anchor::End),
+        (Disk::Cloud, 8.0, Anchor::Start),
+    ] {
+        let legend = format!("{} disk", disk.name());
+        svg.text(
+            (width / 2.0 + shift, 20.0),
+            anchor,
+            &legend,
+            &[("fill", colour(disk))],
+        );
+    }
     for (line, unit) in UNITS.into_iter().enumerate() {
         for (column, row) in ROWS.into_iter().enumerate() {
             let values = Disk::ALL
@@ -73,10 +73,10 @@ fn svg(measured: &[Figures]) -> String {
                 PANEL_WIDTH * column as f64,
                 LEGEND_HEIGHT + PANEL_HEIGHT * line as f64,
             );
-            out.extend(panel(left, top, &format!("{}: {unit}", row.name()), &values));
+            panel(&mut svg, left, top, &format!("{}: {unit}", row.name()), &values);
         }
     }
-    out.join("\n") + "\n</svg>\n"
+    svg.finish()
 }
 
 /// The figure with fsync, which is the default.
@@ -95,7 +95,7 @@ fn median(figures: &Figures, row: Row, disk: Disk, unit: &str) -> Option<f64> {
 }
 
 /// One line for each of [`Disk::ALL`]. The scale begins at zero, so that noise does not look like a trend.
-fn panel(left: f64, top: f64, title: &str, values: &[Vec<Option<f64>>; 2]) -> Vec<String> {
+fn panel(svg: &mut Svg, left: f64, top: f64, title: &str, values: &[Vec<Option<f64>>; 2]) {
     let highest = values
         .iter()
         .flatten()
@@ -104,48 +104,38 @@ fn panel(left: f64, top: f64, title: &str, values: &[Vec<Option<f64>>; 2]) -> Ve
     let zero = top + PANEL_HEIGHT - MARGIN;
     let step = (PANEL_WIDTH - 2.0 * MARGIN) / (SHARD_COUNTS.len() - 1) as f64;
     let x = |at: usize| (left + MARGIN + step * at as f64).round();
-    let y = |value: f64| (zero - value / highest * (PANEL_HEIGHT - 2.0 * MARGIN)).round();
+    let scale = Scale {
+        values: (0.0, highest),
+        coordinates: (zero, top + MARGIN),
+    };
     let middle = left + PANEL_WIDTH / 2.0;
-    let mut out = vec![
-        chart::text(middle, top + 14.0, "middle", "inherit", title),
-        chart::text(middle, zero + 30.0, "middle", "inherit", "shards"),
-        format!(
-            r##"<path d="M{} {zero}H{}" stroke="#59636e"/>"##,
-            x(0),
-            x(SHARD_COUNTS.len() - 1)
-        ),
-    ];
+    svg.text((middle, top + 14.0), Anchor::Middle, title, &[]);
+    svg.text((middle, zero + 30.0), Anchor::Middle, "shards", &[]);
+    svg.line((x(0), zero), (x(SHARD_COUNTS.len() - 1), zero), AXIS);
     for (at, shards) in SHARD_COUNTS.iter().enumerate() {
-        out.push(chart::text(
-            x(at),
-            zero + 15.0,
-            "middle",
-            "inherit",
-            &shards.to_string(),
-        ));
+        svg.text((x(at), zero + 15.0), Anchor::Middle, &shards.to_string(), &[]);
     }
     for (index, disk) in Disk::ALL.into_iter().enumerate() {
-        let mut points = Vec::new();
+        let (mut points, colour) = (Vec::new(), colour(disk));
         for (at, value) in values[index].iter().enumerate() {
             let Some(value) = *value else { continue };
-            points.push(format!("{},{}", x(at), y(value)));
+            let y = scale.at(value).round();
+            points.push((x(at), y));
             // The labels of two lines that lie close together must not overlap.
             let is_upper = (Some(value), index) > (values[1 - index][at], 1 - index);
-            let label_y = y(value) + if is_upper { -7.0 } else { 16.0 };
-            out.push(chart::text(
-                x(at),
-                label_y,
-                "middle",
-                colour(disk),
+            let label_y = y + if is_upper { -7.0 } else { 16.0 };
+            svg.text(
+                (x(at), label_y),
+                Anchor::Middle,
                 &number(value),
-            ));
+                &[("fill", colour)],
+            );
         }
-        let (points, colour) = (points.join(" "), colour(disk));
-        out.push(format!(
-            r#"<polyline points="{points}" fill="none" stroke="{colour}" stroke-width="2"/>"#
-        ));
+        svg.polyline(
+            &points,
+            &[("fill", "none"), ("stroke", colour), ("stroke-width", "2")],
+        );
     }
-    out
 }
 
 fn colour(disk: Disk) -> &'static str {

@@ -1,9 +1,9 @@
 //! A chart of values over time, as SVG from the server.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
 
-use maud::{Markup, html};
+use chart::{Scale, Svg};
+use maud::{Markup, PreEscaped, html};
 use operations::time;
 use serde_json::{Value, json};
 
@@ -36,18 +36,38 @@ fn draw(title: &str, series: &[Series<'_>], unit: fn(u64) -> String, round_up: f
     let end = points().map(|(ms, _)| *ms).max().unwrap_or_else(reactor::wall_ms);
     let start = points().map(|(ms, _)| *ms).fold(end - SPAN_MS_MIN, i64::min);
     let top = round_up(points().map(|(_, value)| *value).max().unwrap_or(0));
-    let x = |ms: i64| (ms - start) as f64 * WIDTH / (end - start) as f64;
-    let y = |value: u64| HEIGHT - value as f64 * HEIGHT / top as f64;
-    let path = |series: &Series<'_>| {
-        series.points.iter().fold(String::new(), |mut path, (ms, value)| {
-            // The first point stands twice, so that a lone one is drawn as a dot.
-            let count = if path.is_empty() { 2 } else { 1 };
-            for _ in 0..count {
-                let _ = write!(path, "{:.1},{:.1} ", x(*ms), y(*value));
-            }
-            path
-        })
-    };
+    let (times, values) = (
+        Scale {
+            values: (start as f64, end as f64),
+            coordinates: (0.0, WIDTH),
+        },
+        Scale {
+            values: (0.0, top as f64),
+            coordinates: (HEIGHT, 0.0),
+        },
+    );
+    let (x, y) = (
+        |ms: i64| times.at(ms as f64),
+        |value: u64| values.at(value as f64),
+    );
+    let mut svg = Svg::inline(
+        (WIDTH, HEIGHT),
+        &[("preserveAspectRatio", "none"), ("aria-hidden", "true")],
+    );
+    for height in [0.0, HEIGHT / 2.0, HEIGHT] {
+        svg.line((0.0, height), (WIDTH, height), &[]);
+    }
+    for (at, line) in series
+        .iter()
+        .enumerate()
+        .filter(|(_, line)| !line.points.is_empty())
+    {
+        let points = Vec::from_iter(line.points.iter().map(|(ms, value)| (x(*ms), y(*value))));
+        svg.group(&format!("line-{}", at % 6), |svg| {
+            svg.area(&points, HEIGHT, &[]);
+            svg.polyline(&points, &[]);
+        });
+    }
     // For `assets/chart.js`: each moment with its place, and with the height and the text of each line. Places are percentages.
     let percent = |part: f64, whole: f64| (part * 1000.0 / whole).round() / 10.0;
     let mut moments: BTreeMap<i64, Vec<Value>> = BTreeMap::new();
@@ -77,18 +97,7 @@ fn draw(title: &str, series: &[Series<'_>], unit: fn(u64) -> String, round_up: f
             div.plot {
                 span.top { (unit(top)) }
                 div.canvas {
-                    svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) preserveAspectRatio="none" aria-hidden="true" {
-                        @for share in [0.0, 0.5, 1.0] { line x1="0" x2=(WIDTH) y1=(HEIGHT * share) y2=(HEIGHT * share) {} }
-                        @for (at, series) in series.iter().enumerate() {
-                            @if let (Some((first, _)), Some((last, _))) = (series.points.first(), series.points.last()) {
-                                @let path = path(series);
-                                g class={ "line-" (at % 6) } {
-                                    polygon points=(format!("{:.1},{HEIGHT} {path}{:.1},{HEIGHT}", x(*first), x(*last))) {}
-                                    polyline points=(path) {}
-                                }
-                            }
-                        }
-                    }
+                    (PreEscaped(svg.finish()))
                     @if points().next().is_some() { (reading(series, &moments)) }
                 }
             }

@@ -1,7 +1,8 @@
-//! Line charts as SVG.
+//! The axes and the layout of the report's line charts.
 
+use chart::{Anchor, Scale, Svg};
 use cli::output::number;
-use maud::{Markup, html};
+use maud::{Markup, PreEscaped, html};
 
 const WIDTH: f64 = 560.0;
 const HEIGHT: f64 = 300.0;
@@ -50,8 +51,10 @@ impl Axis {
         }
     }
 
-    fn share(&self, value: f64) -> f64 {
-        ((value - self.low) / (self.high - self.low)).clamp(0.0, 1.0)
+    /// The coordinate of a value, in whole pixels.
+    fn at(&self, coordinates: (f64, f64), value: f64) -> f64 {
+        let values = (self.low, self.high);
+        Scale { values, coordinates }.at(value).round()
     }
 }
 
@@ -68,39 +71,28 @@ pub fn range(lines: &[Line], coordinate: fn((f64, f64)) -> f64) -> (f64, f64) {
 
 pub fn draw(title: &str, (x_axis, x_name): (&Axis, &str), y_axis: &Axis, lines: &[Line]) -> Markup {
     let [left, right, top, bottom] = MARGINS;
-    let x = |value: f64| (left + x_axis.share(value) * (WIDTH - left - right)).round();
-    let y = |value: f64| (HEIGHT - bottom - y_axis.share(value) * (HEIGHT - top - bottom)).round();
-    let path = |line: &Line| {
-        let stretch = |points: &[Option<(f64, f64)>]| {
-            let points = points
-                .iter()
-                .flatten()
-                .map(|(at, value)| format!("{},{}", x(*at), y(*value)));
-            // `h0` lets a single point show as a dot.
-            format!("M{}h0", points.collect::<Vec<_>>().join(" "))
-        };
-        line.split(Option::is_none)
-            .filter(|points| !points.is_empty())
-            .map(stretch)
-            .collect::<String>()
-    };
-    html! {
-        figure {
-            figcaption { (title) }
-            svg viewBox={"0 0 " (WIDTH) " " (HEIGHT)} role="img" aria-label=(title) {
-                @for (value, label) in &y_axis.ticks {
-                    line x1=(left) x2=(WIDTH - right) y1=(y(*value)) y2=(y(*value)) {}
-                    text x=(left - 6.0) y=(y(*value) + 4.0) text-anchor="end" { (label) }
-                }
-                @for (value, label) in &x_axis.ticks {
-                    line x1=(x(*value)) x2=(x(*value)) y1=(top) y2=(HEIGHT - bottom) {}
-                    text x=(x(*value)) y=(HEIGHT - bottom + 16.0) text-anchor="middle" { (label) }
-                }
-                text x=((left + WIDTH - right) / 2.0) y=(HEIGHT - 6.0) text-anchor="middle" { (x_name) }
-                @for (run, line) in lines.iter().enumerate() {
-                    path class={"run" (run)} d=(path(line)) {}
-                }
-            }
-        }
+    let (right, bottom) = (WIDTH - right, HEIGHT - bottom);
+    let (x, y) = (
+        |value| x_axis.at((left, right), value),
+        |value| y_axis.at((bottom, top), value),
+    );
+    let mut svg = Svg::inline((WIDTH, HEIGHT), &[("role", "img"), ("aria-label", title)]);
+    for (value, label) in &y_axis.ticks {
+        svg.line((left, y(*value)), (right, y(*value)), &[]);
+        svg.text((left - 6.0, y(*value) + 4.0), Anchor::End, label, &[]);
     }
+    for (value, label) in &x_axis.ticks {
+        svg.line((x(*value), top), (x(*value), bottom), &[]);
+        svg.text((x(*value), bottom + 16.0), Anchor::Middle, label, &[]);
+    }
+    svg.text(((left + right) / 2.0, HEIGHT - 6.0), Anchor::Middle, x_name, &[]);
+    for (run, line) in lines.iter().enumerate() {
+        svg.group(&format!("run{run}"), |svg| {
+            for stretch in line.split(Option::is_none).filter(|stretch| !stretch.is_empty()) {
+                let points = stretch.iter().flatten().map(|(at, value)| (x(*at), y(*value)));
+                svg.polyline(&Vec::from_iter(points), &[]);
+            }
+        });
+    }
+    html! { figure { figcaption { (title) } (PreEscaped(svg.finish())) } }
 }

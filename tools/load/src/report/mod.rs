@@ -11,7 +11,7 @@ use cli::{CliError, output};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use serde_json::Value;
 
-use chart::{Axis, Line};
+use self::chart::{Axis, Line};
 
 /// style.css has a colour for each.
 const RUNS_MAX: usize = 6;
@@ -271,11 +271,11 @@ mod tests {
         ];
         let page = page(&runs[..1]).into_string();
         assert!(
-            page.contains(r#"<path class="run0" d="M225,10 377,10 530,10h0">"#),
+            page.contains("<g class=\"run0\">\n<polyline points=\"225,10 377,10 530,10\"/>"),
             "{page}"
         );
         let page = super::page(&runs).into_string();
-        assert_eq!(page.matches("<path").count(), 6);
+        assert_eq!(page.matches("<g ").count(), 6);
         assert!(page.contains("The run odd has failed: &lt;b&gt;"), "{page}");
         assert!(
             page.contains(r#"<tr class="marked"><th>acks</th><td>all</td><td>1</td>"#),
