@@ -66,6 +66,23 @@ impl SendChunk {
         }
         Ok(bytes)
     }
+
+    /// Like [`SendChunk::gather`], but blocks and asks no inspector. So a test sees the bytes as the files have them.
+    #[cfg(feature = "simulation")]
+    pub fn read_unchecked(pieces: &[SendChunk]) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        for piece in pieces {
+            let at = bytes.len();
+            match piece {
+                SendChunk::Bytes(piece) => bytes.extend_from_slice(piece),
+                SendChunk::File { file, offset, .. } => {
+                    bytes.resize(at + piece.len(), 0);
+                    file.read_exact_at(&mut bytes[at..], *offset)?;
+                }
+            }
+        }
+        Ok(bytes)
+    }
 }
 
 /// Most bytes per system call. A large response then leaves room for others in the turn. And if pages leave the cache

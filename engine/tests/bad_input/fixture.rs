@@ -302,20 +302,7 @@ pub fn read_from(log: &Log, from: i64) -> Result<Read, String> {
     let slice = log
         .read(Offset(from), 1 << 20, log.end_offset(), true)
         .map_err(|error| error.to_string())?;
-    let mut bytes = Vec::new();
-    for piece in &slice.pieces {
-        match piece {
-            SendChunk::Bytes(piece) => bytes.extend_from_slice(piece),
-            SendChunk::File {
-                file, offset, len, ..
-            } => {
-                let at = bytes.len();
-                bytes.resize(at + *len as usize, 0);
-                file.read_exact_at(&mut bytes[at..], *offset)
-                    .map_err(|error| format!("{PARTITION}: {error}"))?;
-            }
-        }
-    }
+    let bytes = SendChunk::read_unchecked(&slice.pieces).map_err(|error| format!("{PARTITION}: {error}"))?;
     let mut bytes = Bytes::from(bytes);
     let mut batches = Vec::new();
     while !bytes.is_empty() {

@@ -229,28 +229,17 @@ fn values(log: &Log) -> Vec<(i64, String)> {
     let mut from = log.start_offset();
     while from < log.end_offset() {
         let slice = log.read(from, 1 << 20, log.end_offset(), true).expect("a read");
-        for piece in &slice.pieces {
-            let bytes = match piece {
-                SendChunk::Bytes(bytes) => bytes.to_vec(),
-                SendChunk::File {
-                    file, offset, len, ..
-                } => {
-                    let mut bytes = vec![0; *len as usize];
-                    file.read_exact_at(&mut bytes, *offset).expect("readable");
-                    bytes
-                }
-            };
-            for batch in Batches::new(&bytes) {
-                let batch = batch.expect("a batch");
-                batch.verify_crc().expect("sound");
-                if batch.attributes().is_control() {
-                    continue;
-                }
-                for record in &batch.records(1 << 20).expect("records") {
-                    let record = record.expect("a record");
-                    let value = String::from_utf8_lossy(record.value.unwrap_or_default()).into_owned();
-                    found.push((record.offset.0, value));
-                }
+        let bytes = SendChunk::read_unchecked(&slice.pieces).expect("readable");
+        for batch in Batches::new(&bytes) {
+            let batch = batch.expect("a batch");
+            batch.verify_crc().expect("sound");
+            if batch.attributes().is_control() {
+                continue;
+            }
+            for record in &batch.records(1 << 20).expect("records") {
+                let record = record.expect("a record");
+                let value = String::from_utf8_lossy(record.value.unwrap_or_default()).into_owned();
+                found.push((record.offset.0, value));
             }
         }
         from = slice.next_offset;

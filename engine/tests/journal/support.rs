@@ -233,19 +233,7 @@ pub fn bytes(log: &Log) -> Vec<u8> {
     while from < log.high_watermark() {
         let slice = log.read(from, 3000, log.high_watermark(), true).expect("a read");
         assert!(slice.next_offset > from, "stuck at {from}");
-        for piece in slice.pieces {
-            match piece {
-                SendChunk::Bytes(bytes) => all.extend_from_slice(&bytes),
-                SendChunk::File {
-                    file, offset, len, ..
-                } => {
-                    let mut part = vec![0; len as usize];
-                    file.read_exact_at(&mut part, offset)
-                        .expect("the slice is in the file");
-                    all.extend_from_slice(&part);
-                }
-            }
-        }
+        all.extend(SendChunk::read_unchecked(&slice.pieces).expect("the slice is in the file"));
         from = slice.next_offset;
     }
     all

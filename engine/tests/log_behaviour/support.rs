@@ -176,21 +176,7 @@ pub async fn retain(log: &Log, now: i64) -> usize {
 }
 
 pub fn bytes_of(pieces: &[SendChunk]) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    for piece in pieces {
-        match piece {
-            SendChunk::Bytes(piece) => bytes.extend_from_slice(piece),
-            SendChunk::File {
-                file, offset, len, ..
-            } => {
-                let from = bytes.len();
-                bytes.resize(from + *len as usize, 0);
-                file.read_exact_at(&mut bytes[from..], *offset)
-                    .expect("the slice is there");
-            }
-        }
-    }
-    bytes
+    SendChunk::read_unchecked(pieces).expect("the slice is there")
 }
 
 /// All bytes of the log, as a consumer gets them in responses of at most `max_bytes`.

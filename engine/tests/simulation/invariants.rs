@@ -32,24 +32,6 @@ pub enum ReadFailure {
     Disk(std::io::Error),
 }
 
-/// The bytes of an answer.
-pub fn bytes_of(pieces: &[SendChunk]) -> std::io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    for piece in pieces {
-        match piece {
-            SendChunk::Bytes(piece) => bytes.extend_from_slice(piece),
-            SendChunk::File {
-                file, offset, len, ..
-            } => {
-                let from = bytes.len();
-                bytes.resize(from + *len as usize, 0);
-                file.read_exact_at(&mut bytes[from..], *offset)?;
-            }
-        }
-    }
-    Ok(bytes)
-}
-
 /// Every batch from log start to the end of the log.
 pub fn read_all(world: &World, model: &LogModel, log: &Log) -> Result<Vec<Bytes>, ReadFailure> {
     let mut batches = Vec::new();
@@ -60,7 +42,7 @@ pub fn read_all(world: &World, model: &LogModel, log: &Log) -> Result<Vec<Bytes>
         let slice = log
             .read(from, max_bytes, end, true)
             .map_err(ReadFailure::Refused)?;
-        let bytes = Bytes::from(bytes_of(&slice.pieces).map_err(ReadFailure::Disk)?);
+        let bytes = Bytes::from(SendChunk::read_unchecked(&slice.pieces).map_err(ReadFailure::Disk)?);
         split(world, model, &bytes, &mut batches);
         let goes_on = slice.next_offset > from || (bytes.is_empty() && model.is_compacted());
         // no checksum covers a batch's offset

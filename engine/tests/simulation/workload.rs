@@ -15,7 +15,7 @@ use types::{Offset, ProducerId, Timestamp};
 use crate::boot::Boot;
 use crate::invariants::{
     ACKED_SURVIVES, FAILED_SYNC, LIVENESS, NOTHING_HALF, NOTHING_SKIPPED, ONLY_GROWS, SEQUENCES,
-    TYPED_ERRORS, bytes_of, is_rightful,
+    TYPED_ERRORS, is_rightful,
 };
 use crate::isolation;
 use crate::model::{Draft, Entry, LogModel, Sender, Sequenced};
@@ -462,7 +462,7 @@ fn check_slice(
     isolation: Isolation,
 ) -> Result<(), ReadError> {
     let world = &boot.world;
-    let bytes = match bytes_of(&slice.pieces) {
+    let bytes = match reactor::SendChunk::read_unchecked(&slice.pieces) {
         Ok(bytes) => bytes,
         Err(error) => {
             boot.check_fault(&error.to_string());
