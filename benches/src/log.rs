@@ -1,13 +1,14 @@
 //! The log for the benches.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
 use engine::batch::{BatchInfo, Codec, Limits, Origin, validate};
-use engine::directory::{DirName, PartitionCheckpoint};
+use engine::directory::DirName;
+use engine::journal::JournalConfig;
 use engine::log::{AppendContext, Durability, Log, LogConfig};
 use engine::{LogDirectory, ShardLogs};
 use reactor::disk;
@@ -19,38 +20,59 @@ pub fn run<F: Future>(main: F) -> F::Output {
     reactor::run(reactor::Config::default(), main).expect("a reactor")
 }
 
-/// A log directory with one log, opened as the broker opens it.
+/// Locks a log directory for all its shards.
+pub fn directory(dir: &Path) -> Arc<LogDirectory> {
+    LogDirectory::open(dir).expect("a sound directory")
+}
+
+/// A shard with one log, opened as the broker opens it.
 pub struct Opened {
-    directory: Arc<LogDirectory>,
+    dir: PathBuf,
     logs: ShardLogs,
     pub log: Log,
 }
 
 impl Opened {
-    /// Creates the log if it does not exist.
+    /// The only shard of a directory. Creates the log if it does not exist.
     pub async fn new(dir: &Path, durability: Durability) -> Opened {
-        let directory = LogDirectory::open(dir).expect("a sound directory");
-        let logs = ShardLogs::new(directory.clone(), Default::default(), Default::default());
+        Opened::shard(directory(dir), 0, 1, durability).await
+    }
+
+    /// One of `shard_count` shards that share the directory's journal.
+    pub async fn shard(
+        directory: Arc<LogDirectory>,
+        index: usize,
+        shard_count: usize,
+        durability: Durability,
+    ) -> Opened {
+        let (partition, topic_id) = (
+            TopicPartition::new("bench", PartitionId(index as i32)),
+            Uuid::from_u128(1),
+        );
+        let (dir, state) = (
+            directory.path().to_owned(),
+            directory.found_state(&partition, topic_id),
+        );
+        let journal = JournalConfig {
+            shard_count,
+            ..JournalConfig::default()
+        };
+        let logs = ShardLogs::new(directory, journal, Default::default());
         let config = Rc::new(LogConfig {
             durability,
             file_delete_delay_ms: 0,
             ..LogConfig::default()
         });
-        let state = directory.found_state(&partition());
-        let opened = logs.open(&partition(), Uuid::from_u128(1), config, state).await;
-        let (log, _) = opened.expect("a sound log");
-        Opened { directory, logs, log }
+        let (log, _) = logs
+            .open(&partition, topic_id, config, state)
+            .await
+            .expect("a sound log");
+        Opened { dir, logs, log }
     }
 
     /// A clean shutdown.
     pub async fn close(self) {
-        self.log.close().await.expect("a disk that works");
-        self.logs.close().await.expect("a disk that works");
-        let mut files = self.directory.files();
-        let written = files.write_checkpoints(&[PartitionCheckpoint::of(partition(), &self.log)]);
-        written
-            .and_then(|()| files.mark_clean(0))
-            .expect("a disk that works");
+        self.logs.stop(&[self.log]).await.expect("a disk that works");
     }
 
     /// Deletes the log. The journal's files stay for the next one.
@@ -58,9 +80,8 @@ impl Opened {
         self.log.delete().await.expect("a directory that can go");
         self.logs.close().await.expect("a disk that works");
         // The folder is removed in the background. The next opening would remove the same files, and its round would share the disk.
-        let dir = self.directory.path();
         let is_deleted = |entry: &disk::DirEntry| DirName::parse(&entry.name) == DirName::Deleted;
-        while disk::read_dir(dir)
+        while disk::read_dir(&self.dir)
             .expect("a sound directory")
             .iter()
             .any(is_deleted)
@@ -68,10 +89,6 @@ impl Opened {
             reactor::sleep(Duration::from_millis(1)).await;
         }
     }
-}
-
-fn partition() -> TopicPartition {
-    TopicPartition::new("bench", PartitionId(0))
 }
 
 /// Appends the same batch again and again. The log writes a new offset into it each time.

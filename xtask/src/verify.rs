@@ -52,6 +52,7 @@ fn rustdoc() -> Done {
         "--no-deps",
         "--keep-going",
         "--workspace",
+        "--exclude=ringlog-fuzz", // it needs the simulator
         PROFILE,
     ]);
     shell::run(doc.env("RUSTDOCFLAGS", "-D warnings"))

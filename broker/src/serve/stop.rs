@@ -62,15 +62,7 @@ async fn stop_shards(
     shards.join()?;
     // If a shard does not answer, its logs are as after a crash.
     if let Ok(unclean) = closed.into_iter().collect::<Result<Vec<_>, _>>() {
-        let mut unclean = unclean.concat();
-        // First, because the journals keep Kafka from starting until they are removed.
-        let ended = directories.end_reuse(&unclean);
-        for dir in &mut unclean {
-            dir.needs_journal |= ended.is_err();
-        }
-        // One failed disk must not cost the others their clean stop.
-        written = written.and_then(|()| directories.mark_clean(epoch, &unclean));
-        ended?;
+        written = directories.close(epoch, &unclean.concat(), written);
     }
     match written {
         // Nothing is lost, and a supervisor must not take the stop for a failure.

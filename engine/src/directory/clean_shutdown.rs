@@ -1,9 +1,17 @@
 //! `.kafka_cleanshutdown`: the last file that a stopping broker writes, and the first that a starting broker removes.
 
+use std::path::Path;
+
+use super::data_directory::{DirectoryError, write};
+
 pub(super) const FILE: &str = ".kafka_cleanshutdown";
 
+pub(super) fn mark(log_dir: &Path, broker_epoch: i64) -> Result<(), DirectoryError> {
+    write(&log_dir.join(FILE), encode(broker_epoch).as_bytes())
+}
+
 /// The content of the file, as Kafka writes it.
-pub(super) fn encode(broker_epoch: i64) -> String {
+fn encode(broker_epoch: i64) -> String {
     format!("{{\"version\":0,\"brokerEpoch\":{broker_epoch}}}")
 }
 

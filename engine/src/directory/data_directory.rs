@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use reactor::disk::{self, DirLock, Space};
+use reactor::disk::{self, DirLock};
 use thiserror::Error;
 use uuid::Uuid;
 
@@ -14,18 +14,21 @@ use super::dir_name::DirName;
 use super::meta_properties::{MetaProperties, MetaPropertiesError};
 use super::offset_checkpoint::OffsetCheckpoint;
 use crate::journal::JournalError;
-use crate::log::OpenState;
 use crate::log::checkpoint::CheckpointError;
 use crate::log::file_name::PARTITION_METADATA;
-use crate::log::partition_metadata;
+use crate::log::{DiskFault, OpenState, partition_metadata};
 use crate::planted::{self, Bug};
 use types::{Offset, TopicPartition};
 
 const META_PROPERTIES: &str = "meta.properties";
-const RECOVERY_POINT: &str = "recovery-point-offset-checkpoint";
-const LOG_START: &str = "log-start-offset-checkpoint";
-const HIGH_WATERMARK: &str = "replication-offset-checkpoint";
-const CLEANER: &str = "cleaner-offset-checkpoint";
+
+/// The files of offset checkpoints, in the order in which they are written.
+const CHECKPOINT_FILES: [&str; 4] = [
+    "log-start-offset-checkpoint",
+    "recovery-point-offset-checkpoint",
+    "replication-offset-checkpoint",
+    "cleaner-offset-checkpoint",
+];
 
 /// Why a data directory cannot be used.
 #[derive(Clone, Debug, Error)]
@@ -46,8 +49,13 @@ pub enum DirectoryError {
     /// A newer version wrote the file. Ignoring it would overwrite it, and deleted records would come back.
     #[error("{}: line 1: {source}", path.display())]
     Checkpoint { path: PathBuf, source: CheckpointError },
-    #[error("partition directory {} already exists", dir.display())]
-    PartitionExists { dir: PathBuf },
+    #[error(
+        "{} may still have a reused segment, which Kafka and earlier releases cannot recover: {why}",
+        dir.display()
+    )]
+    ReusedSegmentLeft { dir: PathBuf, why: String },
+    #[error(transparent)]
+    Log(#[from] DiskFault),
     #[error(transparent)]
     Journal(#[from] JournalError),
 }
@@ -76,6 +84,16 @@ impl PartitionCheckpoint {
             cleaned: log.cleaned_offset(),
         }
     }
+
+    /// In the order of [`CHECKPOINT_FILES`].
+    fn offsets(&self) -> [Option<Offset>; 4] {
+        [
+            self.log_start,
+            self.recovery_point,
+            self.high_watermark,
+            self.cleaned,
+        ]
+    }
 }
 
 /// A data directory. The lock is held until this is dropped.
@@ -86,10 +104,8 @@ pub struct DataDirectory {
     path: PathBuf,
     was_clean: bool,
     last_broker_epoch: Option<i64>,
-    recovery_points: OffsetCheckpoint,
-    log_starts: OffsetCheckpoint,
-    high_watermarks: OffsetCheckpoint,
-    cleaned: OffsetCheckpoint,
+    /// Equal to the [`CHECKPOINT_FILES`]. Otherwise the next attempt after a failed write would write nothing.
+    checkpoints: [OffsetCheckpoint; 4],
     /// The topics that the checkpoints belong to.
     pub(super) topic_ids: BTreeMap<String, Uuid>,
     _lock: DirLock,
@@ -131,14 +147,12 @@ impl DataDirectory {
         })?;
         let marker = path.join(clean_shutdown::FILE);
         let marked = read_if_exists(&marker)?;
+        let [first, second, third, fourth] = CHECKPOINT_FILES.map(|name| read_checkpoint(path, name));
         Ok(DataDirectory {
             path: path.to_owned(),
             was_clean: marked.is_some(),
             last_broker_epoch: marked.as_deref().and_then(clean_shutdown::broker_epoch),
-            recovery_points: read_checkpoint(path, RECOVERY_POINT)?,
-            log_starts: read_checkpoint(path, LOG_START)?,
-            high_watermarks: read_checkpoint(path, HIGH_WATERMARK)?,
-            cleaned: read_checkpoint(path, CLEANER)?,
+            checkpoints: [first?, second?, third?, fourth?],
             topic_ids: super::topic_ids::read(path),
             _lock: lock,
         })
@@ -197,154 +211,107 @@ impl DataDirectory {
         Ok(read_if_exists(&path)?.and_then(|bytes| partition_metadata::parse(&bytes).ok()))
     }
 
-    /// The checkpointed state that [`crate::log::Log::open`] needs.
+    /// The entries of a partition's name in the checkpoint files. They may be those of a deleted topic.
+    pub fn checkpoint(&self, partition: &TopicPartition) -> PartitionCheckpoint {
+        let [log_start, recovery_point, high_watermark, cleaned] =
+            self.checkpoints.each_ref().map(|file| file.get(partition));
+        PartitionCheckpoint {
+            partition: partition.clone(),
+            recovery_point,
+            log_start,
+            high_watermark,
+            cleaned,
+        }
+    }
+
+    /// The state that [`DataDirectory::checkpoint`] describes.
     pub fn open_state(&self, partition: &TopicPartition) -> OpenState {
+        let checkpoint = self.checkpoint(partition);
         OpenState {
             clean: self.was_clean,
-            recovery_point: self.recovery_points.get(partition),
-            log_start: self.log_starts.get(partition),
-            cleaned: self.cleaned.get(partition),
+            recovery_point: checkpoint.recovery_point,
+            log_start: checkpoint.log_start,
+            cleaned: checkpoint.cleaned,
+        }
+    }
+
+    /// The state in which the last run has left a log of the topic with this id, before the replay of the journal.
+    ///
+    /// A log that no checkpoint knows after a crash is new, and began at offset 0. Otherwise it would seem complete although its first
+    /// segment has vanished, and followers would adopt its log start. After a clean stop the first segment is the log start: Kafka leaves
+    /// such partitions out of the checkpoint, and a folder may have been moved here from a disk that is gone.
+    pub fn found_state(&self, partition: &TopicPartition, topic_id: Uuid) -> OpenState {
+        let state = match self.has_checkpoints_of(&partition.topic, topic_id) {
+            true => self.open_state(partition),
+            false => OpenState::default(),
+        };
+        OpenState {
+            log_start: state.log_start.or((!self.was_clean).then_some(Offset::ZERO)),
+            ..state
         }
     }
 
     /// Whether a checkpoint names the partition of the topic with this id, which shows that it had a log.
     pub fn has_checkpoint(&self, partition: &TopicPartition, topic_id: Uuid) -> bool {
-        self.has_checkpoints_of(&partition.topic, topic_id)
-            && (self.recovery_points.get(partition).is_some()
-                || self.log_starts.get(partition).is_some()
-                || self.high_watermarks.get(partition).is_some())
+        let [of_every_log @ .., _cleaned] = self.checkpoint(partition).offsets();
+        self.has_checkpoints_of(&partition.topic, topic_id) && of_every_log.iter().any(Option::is_some)
     }
 
     /// The last checkpointed high watermark of a partition.
     pub fn high_watermark(&self, partition: &TopicPartition) -> Option<Offset> {
-        self.high_watermarks.get(partition)
+        self.checkpoint(partition).high_watermark
     }
 
-    /// Creates a partition's directory with its `partition.metadata`, durably. The metadata comes first, so that no
-    /// record is ever without a topic id. Before that, removes checkpoints of an earlier partition with the same name.
+    /// Creates a partition's directory with its `partition.metadata`, durably, and without checkpoints of an earlier one.
+    #[cfg(feature = "internals")]
     pub fn create_partition(
         &mut self,
         partition: &TopicPartition,
         topic_id: Uuid,
-    ) -> Result<PathBuf, DirectoryError> {
+    ) -> Result<(), DirectoryError> {
+        self.forget(|other| other == partition)?;
         let dir = self.partition_dir(partition);
-        if disk::exists(&dir) {
-            return Err(DirectoryError::PartitionExists { dir });
-        }
-        self.forget(partition)?;
-        disk::create_dir_all(&dir).map_err(|error| io_error("create", &dir, error))?;
-        let metadata = dir.join(PARTITION_METADATA);
-        disk::write_atomic(&metadata, partition_metadata::encode(topic_id).as_bytes())
-            .map_err(|error| io_error("write", &metadata, error))?;
-        disk::sync_dir(&self.path).map_err(|error| io_error("sync", &self.path, error))?;
-        Ok(dir)
+        super::partition_dir::claim(&dir, topic_id).map_err(|error| io_error("create", &dir, error))
     }
 
-    /// Removes a partition from the checkpoints. Otherwise a new partition with the same name would inherit the old
-    /// one's recovery point and log start.
-    pub fn forget(&mut self, partition: &TopicPartition) -> Result<(), DirectoryError> {
-        self.forget_all(|other| other == partition)
+    /// Removes partitions from the checkpoints. Otherwise a new partition with the same name would inherit the old one's recovery point
+    /// and log start.
+    pub(super) fn forget(&mut self, is_gone: impl Fn(&TopicPartition) -> bool) -> Result<(), DirectoryError> {
+        self.change_checkpoints(&|_, file| file.0.retain(|partition, _| !is_gone(partition)))
     }
 
-    /// Removes all partitions of a topic from the checkpoints.
-    pub fn forget_topic(&mut self, topic: &str) -> Result<(), DirectoryError> {
-        self.forget_all(|partition| partition.topic == topic)
+    /// Adds a partition to the checkpoints.
+    pub(super) fn add_checkpoint(&mut self, checkpoint: &PartitionCheckpoint) -> Result<(), DirectoryError> {
+        self.change_checkpoints(&|index, file| file.0.extend(entry(checkpoint, index)))
     }
 
-    fn forget_all(&mut self, is_gone: impl Fn(&TopicPartition) -> bool) -> Result<(), DirectoryError> {
-        let dir = self.path.clone();
-        for (checkpoint, name) in [
-            (&mut self.recovery_points, RECOVERY_POINT),
-            (&mut self.log_starts, LOG_START),
-            (&mut self.high_watermarks, HIGH_WATERMARK),
-            (&mut self.cleaned, CLEANER),
-        ] {
-            if checkpoint.0.keys().any(&is_gone) {
-                let mut next = checkpoint.clone();
-                next.0.retain(|partition, _| !is_gone(partition));
-                write(&dir.join(name), &next.encode())?;
-                *checkpoint = next;
-            }
-        }
-        Ok(())
-    }
-
-    /// Adds a new partition to the checkpoints.
-    pub fn add_checkpoint(&mut self, checkpoint: &PartitionCheckpoint) -> Result<(), DirectoryError> {
-        let dir = self.path.clone();
-        for (current, offset, name) in [
-            (&mut self.log_starts, checkpoint.log_start, LOG_START),
-            (
-                &mut self.recovery_points,
-                checkpoint.recovery_point,
-                RECOVERY_POINT,
-            ),
-            (
-                &mut self.high_watermarks,
-                checkpoint.high_watermark,
-                HIGH_WATERMARK,
-            ),
-            (&mut self.cleaned, checkpoint.cleaned, CLEANER),
-        ] {
-            let Some(offset) = offset else { continue };
-            // `current` stays equal to the file. Otherwise the next attempt after a failure would write nothing.
-            if current.get(&checkpoint.partition) != Some(offset) {
-                let mut next = current.clone();
-                next.0.insert(checkpoint.partition.clone(), offset);
-                write(&dir.join(name), &next.encode())?;
-                *current = next;
-            }
-        }
-        Ok(())
-    }
-
-    /// Replaces all checkpoints. `partitions` must contain every partition of the directory. Each file is replaced as a
-    /// whole, and only if it changes.
+    /// Replaces all checkpoints. `partitions` must contain every partition of the directory.
     pub fn write_checkpoints(&mut self, partitions: &[PartitionCheckpoint]) -> Result<(), DirectoryError> {
-        let collect = |offset: fn(&PartitionCheckpoint) -> Option<Offset>| {
-            let offsets: BTreeMap<_, _> = partitions
-                .iter()
-                .filter_map(|checkpoint| Some((checkpoint.partition.clone(), offset(checkpoint)?)))
-                .collect();
-            OffsetCheckpoint(offsets)
-        };
-        let dir = self.path.clone();
-        for (current, next, name) in [
-            (
-                &mut self.log_starts,
-                collect(|checkpoint| checkpoint.log_start),
-                LOG_START,
-            ),
-            (
-                &mut self.recovery_points,
-                collect(|checkpoint| checkpoint.recovery_point),
-                RECOVERY_POINT,
-            ),
-            (
-                &mut self.high_watermarks,
-                collect(|checkpoint| checkpoint.high_watermark),
-                HIGH_WATERMARK,
-            ),
-            (
-                &mut self.cleaned,
-                collect(|checkpoint| checkpoint.cleaned),
-                CLEANER,
-            ),
-        ] {
+        self.change_checkpoints(&|index, file| {
+            file.0 = partitions.iter().filter_map(|one| entry(one, index)).collect();
+        })
+    }
+
+    /// Calls `change` for each of the [`CHECKPOINT_FILES`], with its index. Replaces a file as a whole, and only if it has changed.
+    fn change_checkpoints(
+        &mut self,
+        change: &dyn Fn(usize, &mut OffsetCheckpoint),
+    ) -> Result<(), DirectoryError> {
+        for (index, (current, name)) in self.checkpoints.iter_mut().zip(CHECKPOINT_FILES).enumerate() {
+            let mut next = current.clone();
+            change(index, &mut next);
             if *current != next {
-                write(&dir.join(name), &next.encode())?;
+                write(&self.path.join(name), &next.encode())?;
                 *current = next;
             }
         }
         Ok(())
     }
 
-    /// Marks a clean shutdown. Call it last, after all logs are closed and the checkpoints are written.
+    /// Writes only the marker of a clean shutdown, and leaves the journal's files.
+    #[cfg(feature = "internals")]
     pub fn mark_clean(&self, broker_epoch: i64) -> Result<(), DirectoryError> {
-        write(
-            &self.path.join(clean_shutdown::FILE),
-            clean_shutdown::encode(broker_epoch).as_bytes(),
-        )
+        clean_shutdown::mark(&self.path, broker_epoch)
     }
 
     /// The cluster and node that the directory belongs to; `None` if it is new.
@@ -354,10 +321,6 @@ impl DataDirectory {
 
     pub fn write_meta_properties(&self, properties: &MetaProperties) -> Result<(), DirectoryError> {
         write(&self.path.join(META_PROPERTIES), properties.encode().as_bytes())
-    }
-
-    pub fn space(&self) -> Result<Space, DirectoryError> {
-        disk::space(&self.path).map_err(|error| io_error("measure", &self.path, error))
     }
 
     fn dirs(&self) -> Result<Vec<(String, DirName)>, DirectoryError> {
@@ -400,7 +363,12 @@ pub(super) fn io_error(operation: &'static str, path: &Path, error: io::Error) -
     }
 }
 
-fn write(path: &Path, bytes: &[u8]) -> Result<(), DirectoryError> {
+/// A partition's entry in one of the [`CHECKPOINT_FILES`].
+fn entry(checkpoint: &PartitionCheckpoint, index: usize) -> Option<(TopicPartition, Offset)> {
+    checkpoint.offsets()[index].map(|offset| (checkpoint.partition.clone(), offset))
+}
+
+pub(super) fn write(path: &Path, bytes: &[u8]) -> Result<(), DirectoryError> {
     disk::write_atomic(path, bytes).map_err(|error| io_error("write", path, error))
 }
 
@@ -448,78 +416,46 @@ mod tests {
     }
 
     #[test]
-    fn a_locked_directory_is_rejected_with_its_path() {
-        // Two brokers on one directory would overwrite each other's records.
-        let temp = tempfile::tempdir().unwrap();
-        let first = DataDirectory::open(temp.path()).unwrap();
-        let Err(DirectoryError::InUse { dir }) = DataDirectory::open(temp.path()) else {
-            panic!("the directory is locked");
-        };
-        assert_eq!(dir, temp.path());
-        drop(first);
-        assert!(DataDirectory::open(temp.path()).is_ok());
-    }
-
-    #[test]
     fn the_clean_shutdown_marker_counts_for_one_start() {
         // If the marker stayed, a crash after the first start would cause no recovery.
         let temp = tempfile::tempdir().unwrap();
-        let directory = DataDirectory::open(temp.path()).unwrap();
-        assert!(!directory.was_clean());
-        directory.mark_clean(5).unwrap();
-        drop(directory);
-        let directory = DataDirectory::open(temp.path()).unwrap();
-        assert_eq!(
-            (directory.was_clean(), directory.last_broker_epoch()),
-            (true, Some(5))
-        );
-        drop(directory);
-        let directory = DataDirectory::open(temp.path()).unwrap();
-        assert!(directory.was_clean(), "opening the directory changes nothing");
-        directory.begin().unwrap();
-        drop(directory);
-        assert!(!DataDirectory::open(temp.path()).unwrap().was_clean());
+        let open = || DataDirectory::open(temp.path()).unwrap();
+        assert!(!open().was_clean());
+        open().mark_clean(5).unwrap();
+        assert_eq!(open().last_broker_epoch(), Some(5));
+        assert!(open().was_clean(), "opening the directory changes nothing");
+        open().begin().unwrap();
+        assert!(!open().was_clean());
     }
 
     #[test]
     fn checkpoints_survive_a_restart_and_a_torn_one_is_ignored() {
         let temp = tempfile::tempdir().unwrap();
-        let mut directory = DataDirectory::open(temp.path()).unwrap();
-        directory
-            .write_checkpoints(&[checkpoint("a", 100), checkpoint("b-c", 200)])
-            .unwrap();
-        drop(directory);
-        let mut directory = DataDirectory::open(temp.path()).unwrap();
-        let b = TopicPartition::new("b-c", PartitionId(0));
+        let open = || DataDirectory::open(temp.path()).unwrap();
+        let (a, b) = (checkpoint("a", 100), checkpoint("b-c", 200));
+        open().write_checkpoints(&[a.clone(), b.clone()]).unwrap();
+        assert_eq!(open().checkpoint(&b.partition), b);
+        open().forget(|partition| *partition == b.partition).unwrap();
+        assert_eq!(open().open_state(&b.partition), OpenState::default());
+        assert_eq!(open().checkpoint(&a.partition), a);
+        write(&temp.path().join(CHECKPOINT_FILES[1]), b"0\n2\na 0 1\n").unwrap();
+        assert_eq!(open().open_state(&a.partition).recovery_point, None);
+    }
+
+    /// Breaks in production: a replica that loses its first segment before its first checkpoint stays in the ISR without those records.
+    #[test]
+    fn a_log_without_a_checkpoint_began_at_zero_unless_the_stop_was_clean() {
+        let temp = tempfile::tempdir().unwrap();
+        let (mut directory, known) = (DataDirectory::open(temp.path()).unwrap(), checkpoint("a", 70));
+        directory.add_checkpoint_of(&known, Uuid::from_u128(1)).unwrap();
+        let start =
+            |files: &DataDirectory, id| files.found_state(&known.partition, Uuid::from_u128(id)).log_start;
         assert_eq!(
-            directory.open_state(&b),
-            OpenState {
-                clean: false,
-                recovery_point: Some(Offset(200)),
-                log_start: Some(Offset(20)),
-                cleaned: None
-            }
+            [start(&directory, 1), start(&directory, 2)],
+            [Some(Offset(7)), Some(Offset::ZERO)]
         );
-        assert_eq!(directory.high_watermark(&b), Some(Offset(200)));
-        directory.forget(&b).unwrap();
-        drop(directory);
-        let directory = DataDirectory::open(temp.path()).unwrap();
-        assert_eq!(directory.open_state(&b), OpenState::default());
-        assert_eq!(
-            directory
-                .open_state(&TopicPartition::new("a", PartitionId(0)))
-                .recovery_point,
-            Some(Offset(100))
-        );
-        drop(directory);
-        disk::write_atomic(&temp.path().join(RECOVERY_POINT), b"0\n2\na 0 1\n").unwrap();
-        let directory = DataDirectory::open(temp.path()).unwrap();
-        assert_eq!(
-            directory
-                .open_state(&TopicPartition::new("a", PartitionId(0)))
-                .recovery_point,
-            None
-        );
+        directory.was_clean = true;
+        assert_eq!(start(&directory, 2), None);
     }
 
     #[test]
@@ -527,22 +463,15 @@ mod tests {
         let temp = tempfile::tempdir().unwrap();
         let mut directory = DataDirectory::open(temp.path()).unwrap();
         let orders = TopicPartition::new("orders-eu", PartitionId(3));
-        let dir = directory.create_partition(&orders, Uuid::from_u128(9)).unwrap();
-        assert!(matches!(
-            directory.create_partition(&orders, Uuid::from_u128(9)),
-            Err(DirectoryError::PartitionExists { .. })
-        ));
-        assert_eq!(dir, temp.path().join("orders-eu-3"));
+        directory.create_partition(&orders, Uuid::from_u128(9)).unwrap();
+        assert!(disk::exists(&temp.path().join("orders-eu-3")));
         let doomed = temp.path().join("old-0.00112233445566778899aabbccddeeff-delete");
         disk::create_dir_all(&doomed).unwrap();
-        drop(directory);
-        let directory = DataDirectory::open(temp.path()).unwrap();
         assert_eq!(directory.partitions().unwrap(), std::slice::from_ref(&orders));
         assert_eq!(directory.topic_id(&orders).unwrap(), Some(Uuid::from_u128(9)));
         assert!(disk::exists(&doomed));
         directory.begin().unwrap();
         assert!(!disk::exists(&doomed));
-        assert!(directory.space().unwrap().total > 0);
         assert_eq!(directory.meta_properties().unwrap(), None);
     }
 }

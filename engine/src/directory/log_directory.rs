@@ -8,26 +8,28 @@ use std::task::{Poll, Waker};
 use reactor::disk;
 use reactor::sync::lock;
 use types::{Offset, TopicIdPartition, TopicPartition};
+use uuid::Uuid;
 
-use super::data_directory::{DataDirectory, DirectoryError};
+use super::data_directory::{DataDirectory, DirectoryError, PartitionCheckpoint};
 use super::pending_replay::PendingReplay;
 use super::reserve::reserved_bytes;
-use crate::journal::{
-    self, JOURNAL_DIR, JournalConfig, JournalError, JournalPaths, Owner, Owners, Replayed, Ring,
-};
+use crate::journal::{self, JournalConfig, JournalError, JournalPaths, Owner, Owners, Replayed, Ring};
 use crate::log::OpenState;
 
 /// A log directory that this process has locked. All threads share it, and each shard opens its logs through a
 /// [`ShardLogs`](super::ShardLogs). The methods that are not `async` block on the disk.
 ///
 /// [`LogDirectory::open`] takes the steps of a start. A broker takes them one by one, because it reads the cluster's metadata in between:
-/// [`lock`](LogDirectory::lock), [`begin`](DataDirectory::begin), [`replay`](LogDirectory::replay).
+/// [`lock`](LogDirectory::lock), [`begin`](DataDirectory::begin), [`found_state`](DataDirectory::found_state), [`replay`](LogDirectory::replay).
+/// Every stop ends with [`LogDirectory::close`].
 pub struct LogDirectory {
     path: PathBuf,
     files: Mutex<DataDirectory>,
     replay: PendingReplay,
-    /// The recovery points of the logs that [`LogDirectory::open`] has replayed.
-    replayed: HashMap<TopicPartition, Offset>,
+    /// The result of the replay in [`LogDirectory::open`].
+    replayed: Replayed,
+    /// The checkpoints of each shard that has [stopped](super::ShardLogs::stop).
+    pub(super) stopped: Mutex<Vec<Vec<PartitionCheckpoint>>>,
     journal: Mutex<JournalSlot>,
     journal_disk: Option<JournalDisk>,
 }
@@ -65,13 +67,7 @@ impl LogDirectory {
             files.begin()?;
             files.owners()?
         };
-        let replayed = directory.replay(Found(&directory, &found))?;
-        for (key, owner) in found {
-            let name = TopicPartition::new(owner.topic, key.partition);
-            directory
-                .replayed
-                .extend(replayed.recovery_point(key).map(|offset| (name, offset)));
-        }
+        directory.replayed = directory.replay(Found(&directory, &found))?;
         Ok(Arc::new(directory))
     }
 
@@ -81,7 +77,8 @@ impl LogDirectory {
             path: path.to_owned(),
             files: Mutex::new(DataDirectory::open(path)?),
             replay: PendingReplay::new(),
-            replayed: HashMap::new(),
+            replayed: Replayed::default(),
+            stopped: Mutex::default(),
             journal: Mutex::new(JournalSlot::Empty),
             journal_disk: None,
         })
@@ -92,7 +89,7 @@ impl LogDirectory {
         LogDirectory { journal_disk, ..self }
     }
 
-    pub fn journal_paths(&self) -> JournalPaths<'_> {
+    pub(super) fn journal_paths(&self) -> JournalPaths<'_> {
         JournalPaths {
             log_dir: &self.path,
             external_root: self.journal_disk.as_ref().map(|disk| disk.root.as_path()),
@@ -114,16 +111,13 @@ impl LogDirectory {
     }
 
     /// The state in which [`LogDirectory::open`] has found a partition. It holds for the first opening of its log.
-    pub fn found_state(&self, partition: &TopicPartition) -> OpenState {
-        let state = self.files().open_state(partition);
-        match self.replayed.get(partition) {
-            Some(offset) => OpenState {
-                clean: false,
-                recovery_point: Some(*offset),
-                ..state
-            },
-            None => state,
+    pub fn found_state(&self, partition: &TopicPartition, topic_id: Uuid) -> OpenState {
+        let mut state = self.files().found_state(partition, topic_id);
+        let key = TopicIdPartition::new(topic_id, partition.partition);
+        if let Some(offset) = self.replayed.recovery_point(key) {
+            (state.clean, state.recovery_point) = (false, Some(offset));
         }
+        state
     }
 
     /// Copies the records that only the journal has into the segments. Call it before any log is opened. After
@@ -142,36 +136,6 @@ impl LogDirectory {
     /// The part of the replay for which the disk had no space.
     pub fn pending_replay(&self) -> &PendingReplay {
         &self.replay
-    }
-
-    /// Stores the recovery point of a log that lacks durable records, for [`Owners::store_recovery_point`].
-    pub fn store_recovery_point(
-        &self,
-        topic: &str,
-        key: TopicIdPartition,
-        offset: Offset,
-    ) -> std::io::Result<()> {
-        self.files().store_recovery_point(topic, key, offset)
-    }
-
-    /// Removes the journal after a stop that has closed all logs. Otherwise Kafka would take its directory for a damaged partition and
-    /// not start, so nobody could return to Kafka. Creating a new journal costs the next start some ten milliseconds.
-    pub fn remove_journal(&self) {
-        let journals = self.path.join(JOURNAL_DIR);
-        let removed = match journal::has_records_aside(&self.path) {
-            Ok(true) => return,
-            Ok(false) => self
-                .journal_paths()
-                .unlink()
-                .map_err(JournalError::into_told_io)
-                .and_then(|()| disk::remove_dir_all(&journals)),
-            Err(error) => Err(error),
-        };
-        if let Err(error) = removed
-            && error.kind() != std::io::ErrorKind::NotFound
-        {
-            tracing::warn!(path = %journals.display(), %error, "cannot delete journals that are no longer needed");
-        }
     }
 
     /// The journal. The first shard that needs it opens it, and the others wait for that.
@@ -236,20 +200,20 @@ impl Owners for Found<'_> {
     }
 
     fn store_recovery_point(&self, key: TopicIdPartition, offset: Offset) -> std::io::Result<()> {
-        let store = |owner: &Owner| self.0.store_recovery_point(&owner.topic, key, offset);
+        let store = |owner: &Owner| self.0.files().store_recovery_point(&owner.topic, key, offset);
         self.1.get(&key).map_or(Ok(()), store)
     }
 }
 
 impl DataDirectory {
-    fn owners(&self) -> Result<HashMap<TopicIdPartition, Owner>, DirectoryError> {
+    pub(super) fn owners(&self) -> Result<HashMap<TopicIdPartition, Owner>, DirectoryError> {
         let mut owners = HashMap::new();
         for partition in self.partitions()? {
             let Some(topic_id) = self.topic_id(&partition)? else {
                 continue;
             };
             let owner = Owner {
-                state: self.open_state(&partition),
+                state: self.found_state(&partition, topic_id),
                 // The topic's configuration is unknown, so a gap between offsets must not count as damage.
                 is_compacted: true,
                 is_away: false,

@@ -14,6 +14,7 @@
 //! ```
 
 mod clean_shutdown;
+mod close;
 pub mod closed_log;
 mod data_directory;
 mod dir_name;
@@ -29,6 +30,7 @@ mod shard_logs;
 mod stray;
 mod topic_ids;
 
+pub use close::LogsAtClose;
 pub use data_directory::{
     DataDirectory, DirectoryError, PartitionCheckpoint, create_durably, read_meta_properties,
 };
@@ -36,9 +38,13 @@ pub use dir_name::{DirName, future_dir_name};
 pub use log_directory::{JournalDisk, LogDirectory};
 pub use meta_properties::{MetaProperties, MetaPropertiesError};
 pub use mirror::Mirror;
-pub use offset_checkpoint::OffsetCheckpoint;
 pub use pending_replay::PendingReplay;
 pub use reserve::reserved_bytes;
 pub use shard_logs::{OpenLogError, ShardLogs};
-pub use stray::{STRAY_DIR_SUFFIX, Stray, find_strays, note_high_watermark, stray_dir};
-pub use topic_ids::{TOPIC_IDS, TopicIdLine, encode_topic_ids, parse_topic_ids};
+pub use stray::{Stray, find_strays, note_high_watermark, stray_dir};
+pub use topic_ids::TOPIC_IDS;
+#[cfg(feature = "internals")]
+pub use {
+    offset_checkpoint::OffsetCheckpoint,
+    topic_ids::{TopicIdLine, encode_topic_ids, parse_topic_ids},
+};

@@ -121,7 +121,7 @@ impl Owners for Waiting<'_> {
 
     fn store_recovery_point(&self, key: TopicIdPartition, offset: Offset) -> io::Result<()> {
         lock(&self.0.pending_replay().raised).insert(key, offset);
-        let store = |owner: Owner| self.0.store_recovery_point(&owner.topic, key, offset);
+        let store = |owner: Owner| self.0.files().store_recovery_point(&owner.topic, key, offset);
         self.owner(key).map_or(Ok(()), store)
     }
 }

@@ -22,7 +22,7 @@ impl DataDirectory {
 
     /// Cuts all reused segments to their own bytes, as a start would. Nothing may write to the directory meanwhile.
     /// `external_root` is the configured directory for journals on another disk.
-    pub fn end_reuse(&self, external_root: Option<&Path>) -> Result<(), DirectoryError> {
+    pub(super) fn end_reuse(&self, external_root: Option<&Path>) -> Result<(), DirectoryError> {
         let partitions = self.reusing_partitions()?;
         if partitions.is_empty() {
             return Ok(());

@@ -6,11 +6,13 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use reactor::sync::Budget;
+use reactor::sync::{Budget, lock};
 use thiserror::Error;
 use types::{Offset, TopicIdPartition, TopicPartition};
 use uuid::Uuid;
 
+use super::data_directory::{DirectoryError, PartitionCheckpoint};
+use super::dir_name::DirName;
 use super::log_directory::LogDirectory;
 use super::partition_dir;
 use crate::journal::{self, Journal, JournalConfig, JournalError, JournalMetrics};
@@ -168,7 +170,30 @@ impl ShardLogs {
         }
     }
 
-    /// Call it after closing the shard's logs. When all shards have succeeded, the next start has nothing to replay.
+    /// The clean stop: closes the shard's logs and leaves the journal. `logs` must be all that are open. The last of the
+    /// [shards](JournalConfig::shard_count) writes the checkpoints and [closes](LogDirectory::close) the directory. After an error, the next
+    /// start recovers as after a crash. The directory stays locked until its last handle is dropped.
+    pub async fn stop(self, logs: &[Log]) -> Result<(), DirectoryError> {
+        let mut closed = Vec::new();
+        for log in logs {
+            log.close().await?;
+            if let DirName::Partition(partition) = DirName::parse(&log.partition()) {
+                closed.push(PartitionCheckpoint::of(partition, log));
+            }
+        }
+        self.close().await?;
+        let all = {
+            let mut stopped = lock(&self.directory.stopped);
+            stopped.push(closed);
+            (stopped.len() == self.config.shard_count).then(|| stopped.concat())
+        };
+        let (Some(all), directory) = (all, self.directory) else {
+            return Ok(());
+        };
+        reactor::background(move || directory.close_after(all)).await
+    }
+
+    /// Leaves the journal. Call it after closing the shard's logs. When all shards have succeeded, the next start has nothing to replay.
     #[reactor::boxed(?Send)]
     pub async fn close(&self) -> Result<(), JournalError> {
         let _alone = self.opening.reserve(1).await;

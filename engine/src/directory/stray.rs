@@ -14,7 +14,7 @@ use crate::log::offset_index::{IndexEntry, OffsetIndex};
 use crate::log::partition_metadata;
 
 /// Suffix of a renamed partition directory, the same as Kafka's.
-pub const STRAY_DIR_SUFFIX: &str = "-stray";
+const STRAY_DIR_SUFFIX: &str = "-stray";
 /// An empty file in a stray, whose name ends with an offset.
 const HIGH_WATERMARK: &str = "ringlog-high-watermark-";
 /// File systems allow names of 255 bytes.

@@ -13,7 +13,7 @@ use thiserror::Error;
 use types::{Offset, TopicIdPartition, TopicPartition};
 use uuid::Uuid;
 
-use super::data_directory::{DataDirectory, DirectoryError, PartitionCheckpoint, io_error};
+use super::data_directory::{DataDirectory, DirectoryError, PartitionCheckpoint, write};
 use crate::log::is_disk_full;
 use crate::log::partition_metadata::{from_base64, to_base64};
 
@@ -25,7 +25,7 @@ impl DataDirectory {
         self.topic_ids.get(topic) == Some(&topic_id)
     }
 
-    /// Like [`DataDirectory::add_checkpoint`], and records the id of the partition's topic.
+    /// Adds a partition to the checkpoints, and records the id of its topic.
     pub fn add_checkpoint_of(
         &mut self,
         checkpoint: &PartitionCheckpoint,
@@ -34,7 +34,7 @@ impl DataDirectory {
         let topic = &checkpoint.partition.topic;
         if !self.has_checkpoints_of(topic, topic_id) {
             // The new id must not validate the entries of a deleted topic with the same name.
-            self.forget_topic(topic)?;
+            self.forget(|partition| partition.topic == *topic)?;
         }
         self.add_checkpoint(checkpoint)?;
         let mut topic_ids = self.topic_ids.clone();
@@ -42,7 +42,8 @@ impl DataDirectory {
         self.write_topic_ids(topic_ids)
     }
 
-    pub(super) fn store_recovery_point(
+    /// Stores the recovery point of a log that lacks durable records, for [`Owners`](crate::journal::Owners).
+    pub fn store_recovery_point(
         &mut self,
         topic: &str,
         key: TopicIdPartition,
@@ -71,7 +72,7 @@ impl DataDirectory {
         }
         let path = self.path().join(TOPIC_IDS);
         let bytes = encode_topic_ids(topic_ids.iter().map(|(topic, id)| (topic.as_str(), *id)));
-        reactor::disk::write_atomic(&path, &bytes).map_err(|error| io_error("write", &path, error))?;
+        write(&path, &bytes)?;
         self.topic_ids = topic_ids;
         Ok(())
     }

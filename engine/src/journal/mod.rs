@@ -28,7 +28,10 @@ mod error;
 mod external;
 mod file_list;
 mod files;
+#[cfg(feature = "internals")]
 pub mod format;
+#[cfg(not(feature = "internals"))]
+pub(crate) mod format;
 mod frames;
 mod group;
 mod growth;
@@ -44,24 +47,42 @@ mod owner;
 mod replay;
 mod ring;
 mod ring_file;
+#[cfg(feature = "internals")]
 pub mod scan;
+#[cfg(not(feature = "internals"))]
+pub(crate) mod scan;
 mod settle;
 mod stragglers;
 mod target;
 mod wakeup;
 mod writer;
 
-pub use aside::has_any as has_records_aside;
+pub(crate) use aside::has_any as has_records_aside;
 pub use backlog::Backlog;
 pub use config::JournalConfig;
 pub use error::JournalError;
 pub(crate) use error::JournalFault;
-pub use file_list::missing_files;
-pub use files::{FILE_EXTENSION, JOURNAL_DIR, remove_surplus, ring_dir};
-pub use handle::{Journal, JournalMetrics};
-pub use journaled::{Journaled, JournaledBatch};
-pub use link::{JournalPaths, linked_from};
+pub use files::JOURNAL_DIR;
+pub use handle::JournalMetrics;
+pub use link::JournalPaths;
 pub use orphan::Orphan;
 pub use owner::{Owner, Owners};
-pub use replay::{Loss, Replayed, replay, resume};
-pub use ring::Ring;
+pub use replay::{Loss, Replayed};
+#[cfg(feature = "internals")]
+pub use {
+    file_list::missing_files,
+    files::{FILE_EXTENSION, remove_surplus, ring_dir},
+    handle::Journal,
+    journaled::{Journaled, JournaledBatch},
+    link::linked_from,
+    replay::{replay, resume},
+    ring::Ring,
+};
+#[cfg(not(feature = "internals"))]
+pub(crate) use {
+    files::{remove_surplus, ring_dir},
+    handle::Journal,
+    journaled::Journaled,
+    replay::{replay, resume},
+    ring::Ring,
+};

@@ -32,7 +32,7 @@ async fn start() -> Vec<(ShardLogs, Log)> {
         let directory = LogDirectory::open(Path::new(path)).unwrap();
         for shard in 0..SHARD_COUNT {
             let partition = TopicPartition::new("t", PartitionId(shard as i32));
-            let state = directory.found_state(&partition);
+            let state = directory.found_state(&partition, topic_id("t"));
             let logs = ShardLogs::new(directory.clone(), journal.clone(), RecordCache::default());
             let log = logs
                 .open(&partition, topic_id("t"), Rc::new(config()), state)

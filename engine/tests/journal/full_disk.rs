@@ -187,11 +187,12 @@ fn a_checkpoint_that_found_no_room_is_written_at_the_next_attempt() {
             cleaned: None,
         };
         let mut directory = DataDirectory::open(Path::new(LOG_DIR)).unwrap();
-        directory.add_checkpoint(&checkpoint(9)).unwrap();
+        let mut add = |offset| directory.add_checkpoint_of(&checkpoint(offset), topic_id("t"));
+        add(9).unwrap();
         machine.set_limit(Some(machine.used_bytes()));
-        directory.add_checkpoint(&checkpoint(4)).unwrap_err();
+        add(4).unwrap_err();
         machine.set_limit(None);
-        directory.add_checkpoint(&checkpoint(4)).unwrap();
+        add(4).unwrap();
         drop(directory);
         let directory = DataDirectory::open(Path::new(LOG_DIR)).unwrap();
         assert_eq!(directory.open_state(&name).recovery_point, Some(Offset(4)));

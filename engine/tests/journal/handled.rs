@@ -2,13 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
+use engine::LogDirectory;
 use engine::batch::assign;
-use engine::directory::DataDirectory;
+use engine::directory::LogsAtClose;
 use engine::journal::{JOURNAL_DIR, Journaled, Owner, Owners, replay};
 use engine::log::OpenState;
 use reactor::sim::{Halt, HaltAfter, Outcome, SimConfig, SimDisk, run};
 use reactor::{BLOCK_BYTES, disk};
-use types::{LeaderEpoch, Offset, TopicIdPartition};
+use types::{BrokerEpoch, LeaderEpoch, Offset, TopicIdPartition};
 
 use super::reuse::*;
 use super::support::{partition, produce};
@@ -103,10 +104,10 @@ pub fn a_stale_length_truncates_nothing_that_kafka_has_appended() {
 fn the_reuse_of_a_log_that_is_not_open_ends_at_its_receipts() {
     let disk = killed();
     by_hand(&disk, || {
-        let directory = DataDirectory::open(Path::new(DATA)).unwrap();
-        directory.forget_reuse().unwrap();
+        let directory = LogDirectory::lock(Path::new(DATA)).unwrap();
+        directory.files().forget_reuse().unwrap();
         assert!(size(LENGTH).is_some(), "Kafka does not start beside a journal");
-        directory.end_reuse(None).unwrap();
+        directory.close(LogsAtClose::NeedJournal, BrokerEpoch(1)).unwrap();
         assert_eq!((size(REUSED), size(LENGTH)), (Some(2 * BLOCK_BYTES), None));
     });
     assert_eq!(after_a_start(&disk).len(), 3);

@@ -31,7 +31,7 @@ async fn start(log_dir: &Path, root: Option<&Path>) -> (ShardLogs, Log) {
         ..lazy_journal()
     };
     let partition = TopicPartition::new("t", PartitionId(0));
-    let state = directory.found_state(&partition);
+    let state = directory.found_state(&partition, topic_id("t"));
     let logs = ShardLogs::new(directory, journal, RecordCache::default());
     let opened = logs
         .open(&partition, topic_id("t"), Rc::new(config()), state)

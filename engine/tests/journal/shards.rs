@@ -186,6 +186,25 @@ pub fn the_journal_serves_its_last_shard_and_closes_with_it() {
     assert_eq!(outcome.unwrap(), Outcome::Done(0));
 }
 
+/// Breaks in production: after a crash and a short run, the next start trusts the torn end of a log that this run has not opened.
+#[test]
+fn a_stop_is_clean_only_if_every_log_was_recovered() {
+    let disk = SimDisk::new();
+    let finds_clean = |topics: &[&str], stops: bool| {
+        let life = async {
+            let directory = LogDirectory::open(Path::new(LOG_DIR)).unwrap();
+            let shard = shard(&directory, 1, lazy_journal());
+            let logs = reactor::join_all(topics.iter().map(|topic| open(&shard, topic))).await;
+            assert!(!stops || shard.stop(&logs).await.is_ok());
+            directory.files().was_clean()
+        };
+        sim::run(&disk, SimConfig::new(1), life).unwrap() == Outcome::Done(true)
+    };
+    assert!(!finds_clean(&["a", "b"], false) && !finds_clean(&["a"], true));
+    assert!(!finds_clean(&["a", "b"], true), "b was not recovered");
+    assert!(finds_clean(&["a"], true) && finds_clean(&[], true));
+}
+
 /// Breaks in production: a shard gets its first partition during a checkpoint, which then frees that shard's frames.
 #[test]
 pub fn a_shard_that_joins_during_a_checkpoint_keeps_its_frames() {

@@ -1,4 +1,4 @@
-//! Appends, reads, rolls, deletions, restarts and crashes of a log in any order, compared with a list of batches.
+//! Appends, reads, rolls, deletions, restarts and crashes of up to three shards' logs in any order, compared with lists of batches.
 //!
 //! Input: bytes that select the operations, see `operations`.
 

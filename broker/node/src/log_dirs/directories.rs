@@ -4,11 +4,12 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use engine::LogDirectory;
+use engine::directory::{DirectoryError as EngineError, LogsAtClose};
 use types::{BrokerEpoch, DirectoryId};
 
 use super::error::DirectoryError;
 use super::first_start;
-use super::set::{DirIndex, LogDirs};
+use super::set::{DirIndex, LogDir, LogDirs};
 
 /// A directory that the next start has to check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -16,6 +17,15 @@ pub struct Unclean {
     pub dir: DirIndex,
     /// The journal has records that a segment lacks.
     pub needs_journal: bool,
+}
+
+impl Unclean {
+    fn logs(&self) -> LogsAtClose {
+        match self.needs_journal {
+            true => LogsAtClose::NeedJournal,
+            false => LogsAtClose::Unrecovered,
+        }
+    }
 }
 
 /// See the module's documentation. Cheap to clone. Used on the main thread only.
@@ -75,51 +85,45 @@ impl Directories {
         epochs.map(BrokerEpoch).collect()
     }
 
-    /// Cuts the reused segments of the logs that were not closed in this run. Call it when the shards have ended. Fails if one
-    /// is left: the exit code 0 promises that Kafka or an earlier release can take the directories.
-    pub fn end_reuse(&self, unclean: &[Unclean]) -> Result<(), DirectoryError> {
-        let mut first_error = Ok(());
+    /// Closes the directories when the shards have ended. `checkpoints` is the result of writing the last ones.
+    ///
+    /// One failed disk does not cost the others their clean stop. A reused segment that is left is the worst error, because the exit code 0
+    /// promises that Kafka or an earlier release can take the directories.
+    pub fn close(
+        &self,
+        epoch: BrokerEpoch,
+        unclean: &[Unclean],
+        checkpoints: Result<(), DirectoryError>,
+    ) -> Result<(), DirectoryError> {
+        let best = match checkpoints {
+            Ok(()) => LogsAtClose::Clean,
+            Err(_) => LogsAtClose::NeedJournal,
+        };
+        let (mut reuse, mut written) = (Ok(()), checkpoints);
         for (index, dir) in self.set().iter() {
-            let Some(directory) = dir.directory() else {
-                continue;
-            };
-            let (external_root, directory) = (directory.journal_paths().external_root, directory.files());
-            let is_clean = !unclean.iter().any(|unclean| unclean.dir == index) && !dir.replay().is_pending();
-            let why = match dir.failure() {
-                // After a failure of the disk, nothing is written to it.
-                Some(why) => {
-                    let has_reused = directory.reusing_partitions().is_ok_and(|left| !left.is_empty());
-                    has_reused.then(|| why.to_owned())
-                }
-                None if is_clean => None,
-                None => directory
-                    .end_reuse(external_root)
-                    .err()
-                    .map(|error| error.to_string()),
-            };
-            if let Some(why) = why {
-                let dir = dir.path().to_owned();
-                first_error = first_error.and(Err(DirectoryError::ReusedSegmentLeft { dir, why }));
+            let of_directory = unclean.iter().filter(|unclean| unclean.dir == index);
+            match close(dir, of_directory.map(Unclean::logs).fold(best, Ord::max), epoch) {
+                Err(error @ EngineError::ReusedSegmentLeft { .. }) => reuse = reuse.and(Err(error.into())),
+                closed => written = written.and(closed.map_err(Into::into)),
             }
         }
-        first_error
+        reuse.and(written)
     }
+}
 
-    /// Marks the directories as clean for the next start. Must be the last write to them.
-    pub fn mark_clean(&self, epoch: BrokerEpoch, unclean: &[Unclean]) -> Result<(), DirectoryError> {
-        for (index, directory) in self.online() {
-            if self.set().get(index).replay().is_pending() {
-                continue; // only its journals have some records
-            }
-            let mut of_directory = unclean.iter().filter(|unclean| unclean.dir == index).peekable();
-            let is_clean = of_directory.peek().is_none();
-            if !of_directory.any(|unclean| unclean.needs_journal) {
-                directory.remove_journal();
-            }
-            if is_clean {
-                directory.files().mark_clean(epoch.0)?;
-            }
-        }
-        Ok(())
+fn close(dir: &LogDir, logs: LogsAtClose, epoch: BrokerEpoch) -> Result<(), EngineError> {
+    let Some(directory) = dir.directory() else {
+        return Ok(());
+    };
+    let Some(why) = dir.failure() else {
+        return directory.close(logs, epoch);
+    };
+    // After a failure of the disk, nothing is written to it.
+    match directory.files().reusing_partitions() {
+        Ok(left) if !left.is_empty() => Err(EngineError::ReusedSegmentLeft {
+            dir: dir.path().to_owned(),
+            why: why.to_owned(),
+        }),
+        _ => Ok(()),
     }
 }

@@ -57,11 +57,6 @@ pub enum DirectoryError {
     JournalDir { dir: PathBuf, source: std::io::Error },
     #[error("the first log directory, {}, has failed, and with it the metadata log: {why}", dir.display())]
     MetadataDirectoryLost { dir: PathBuf, why: String },
-    #[error(
-        "{} may still have a reused segment, which Kafka and earlier releases cannot recover: {why}",
-        dir.display()
-    )]
-    ReusedSegmentLeft { dir: PathBuf, why: String },
     #[error("cannot report the state of log.dirs to the controller: {0}")]
     Controller(#[from] metadata::service::CallError),
 }

@@ -273,29 +273,11 @@ pub(super) fn read(
     topic: &TopicImage,
 ) -> Found {
     let is_known = directory.has_checkpoints_of(&partition.topic, topic.id);
-    let state = if is_known {
-        directory.open_state(partition)
-    } else {
-        OpenState::default()
-    };
     Found {
         dir: index,
-        state: with_log_start(state, directory.was_clean()),
+        state: directory.found_state(partition, topic.id),
         high_watermark: directory.high_watermark(partition).filter(|_| is_known),
         replay: TailFindings::default(),
-    }
-}
-
-/// A log that no checkpoint knows after a crash is new, and began at offset 0. Timeline of the loss otherwise: its first segment vanishes
-/// during the crash. The log seems complete from its next segment, or from the journal's first record. It leads, and the followers adopt
-/// its log start.
-///
-/// After a clean stop the first segment is the log start: Kafka leaves such partitions out of the checkpoint, and a folder may have been
-/// moved here from a disk that is gone. `state.clean` is false for such a folder, so `was_clean` is that of the log directory.
-fn with_log_start(state: OpenState, was_clean: bool) -> OpenState {
-    OpenState {
-        log_start: state.log_start.or((!was_clean).then_some(Offset::ZERO)),
-        ..state
     }
 }
 
@@ -449,21 +431,6 @@ mod tests {
         assert_eq!(closed(&half, id(1001)), None);
         assert_eq!(closed(&half, DirectoryId::UNASSIGNED), None, "it may be in /b");
         assert_eq!(closed(&half, id(1000)).map(DirIndex::index), Some(0));
-    }
-
-    /// Breaks in production: a replica that loses its first segment before its first checkpoint stays in the ISR without those records.
-    #[test]
-    fn a_log_without_a_checkpoint_began_at_zero_unless_the_stop_was_clean() {
-        let start = |was_clean, log_start| {
-            let state = OpenState {
-                log_start,
-                ..OpenState::default()
-            };
-            with_log_start(state, was_clean).log_start
-        };
-        assert_eq!(start(false, None), Some(Offset::ZERO));
-        assert_eq!(start(false, Some(Offset(7))), Some(Offset(7)));
-        assert_eq!(start(true, None), None);
     }
 
     /// Breaks in production: a stray directory on a full disk stops the start, or an old copy is served later.

@@ -194,11 +194,11 @@ impl Locked {
                 && !directory.files().was_clean()
                 && !directory.files().reusing_partitions()?.is_empty()
             {
-                return Err(DirectoryError::ReusedSegmentLeft {
+                return Err(DirectoryError::Engine(EngineError::ReusedSegmentLeft {
                     dir: path.clone(),
                     why: "the broker was stopped before its recovery; start it, and stop it when it is ready"
                         .to_owned(),
-                });
+                }));
             }
         }
         Ok(())
@@ -421,7 +421,9 @@ fn is_of_one_directory(error: &DirectoryError) -> bool {
     match error {
         DirectoryError::Engine(EngineError::Io { .. } | EngineError::MetaProperties { .. }) => true,
         DirectoryError::Engine(
-            EngineError::InUse { .. } | EngineError::PartitionExists { .. } | EngineError::Checkpoint { .. },
+            EngineError::InUse { .. }
+            | EngineError::ReusedSegmentLeft { .. }
+            | EngineError::Checkpoint { .. },
         ) => false,
         DirectoryError::Duplicate { .. }
         | DirectoryError::TooMany { .. }
@@ -432,10 +434,9 @@ fn is_of_one_directory(error: &DirectoryError) -> bool {
         | DirectoryError::SameId { .. }
         | DirectoryError::Incomplete { .. }
         | DirectoryError::MetadataDirectoryLost { .. }
-        | DirectoryError::ReusedSegmentLeft { .. }
         | DirectoryError::JournalDir { .. }
         | DirectoryError::Controller(_) => false,
-        DirectoryError::Engine(EngineError::Journal(_))
+        DirectoryError::Engine(EngineError::Journal(_) | EngineError::Log(_))
         | DirectoryError::List { .. }
         | DirectoryError::Stray { .. } => true,
     }

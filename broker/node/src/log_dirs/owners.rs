@@ -81,7 +81,7 @@ impl Owners for &DirectoryOwners {
         let topic = self.image.topic(key.topic_id).ok_or(io::ErrorKind::NotFound)?;
         let directory = self.last.set.get(self.dir).directory();
         directory.map_or(Ok(()), |directory| {
-            directory.store_recovery_point(&topic.name, key, offset)
+            directory.files().store_recovery_point(&topic.name, key, offset)
         })
     }
 }
