@@ -1,6 +1,7 @@
 //! The fuzz targets as functions, and their seeds. libFuzzer searches with them; an ordinary test replays them (`tests/fuzz_replay`).
 
 mod choices;
+mod directory;
 mod operations;
 #[cfg(feature = "all-parsers")]
 pub mod seeds;

@@ -50,7 +50,9 @@ pub fn made() -> io::Result<Vec<Seed>> {
     segment_and_files(&mut seeds)?;
     journal(&mut seeds)?;
     operations(&mut seeds);
+    directories(&mut seeds);
     damage(&mut seeds);
+    zookeeper_replies(&mut seeds);
     metadata_records(&mut seeds)?;
     group_records(&mut seeds)?;
     transaction_records(&mut seeds);
@@ -357,6 +359,51 @@ fn operations(seeds: &mut Seeds) {
             input.extend(story);
         }
         seeds.add("log_operations", name, &input);
+    }
+    // Three shards append and commit. One starts a checkpoint, and all crash with torn ends.
+    let appends = [0x20, 0x41, 7, 0x10, 0xf7, 9, 0x00, 0x13, 20, 0x26, 0x16, 0x06];
+    let crash = [15, 0, 0, 3, 0, 2, 0, 0, 9, 1, 1, 1, 0];
+    let story = [&appends[..], &[0x13], &appends, &crash].concat();
+    seeds.add("log_operations", "three-shards", &story.repeat(2));
+}
+
+/// The ending, the switches, and changes of files: see `directory`.
+fn directories(seeds: &mut Seeds) {
+    let stories: [(&str, &[u8]); 5] = [
+        ("clean-stop-bad-indexes", &[0, 0, 1, 9, 0, 0, 5, 3, 2, 2, 6, 0, 0]),
+        ("clean-stop-bad-segment", &[0, 3, 0, 3, 0, 0, 200, 2]),
+        ("power-cut-lost-frame", &[170, 1, 3, 0, 3, 16, 0, 2, 0]),
+        ("kill-in-compaction", &[99, 0]),
+        ("power-cut-bad-tail", &[10, 1, 0, 0, 0, 47, 0, 0]),
+    ];
+    for (name, story) in stories {
+        seeds.add("log_directory", name, story);
+    }
+}
+
+fn zookeeper_replies(seeds: &mut Seeds) {
+    let ints = |ints: &[i32]| Vec::from_iter(ints.iter().flat_map(|int| int.to_be_bytes()));
+    let text = |text: &str| [ints(&[text.len() as i32]), text.into()].concat();
+    // Xid, zxid and error code.
+    let head = ints(&[1, 0, 7, 0]);
+    let failed = |code| [ints(&[-1]), vec![0], ints(&[code, code])].concat();
+    let messages = [
+        ("session", vec![ints(&[0, 6000, 0, 9]), text("sixteen  letters")]),
+        ("error", vec![ints(&[1, 0, 7, -101])]),
+        ("data", vec![head.clone(), text("value"), ints(&[3; 17])]),
+        ("children", vec![head.clone(), ints(&[2]), text("a"), text("b")]),
+        (
+            "notification",
+            vec![head.clone(), ints(&[3, 3]), text("/ringlog/log")],
+        ),
+        ("failed-multi", vec![head.clone(), failed(0), failed(-103)]),
+        (
+            "challenge",
+            vec![head, text(r#"realm="zk-sasl-md5",nonce="abc",charset=utf-8"#)],
+        ),
+    ];
+    for (name, parts) in messages {
+        seeds.add("zookeeper_replies", name, &parts.concat());
     }
 }
 

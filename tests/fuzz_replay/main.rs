@@ -8,6 +8,7 @@ use std::fs;
 use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
 
+use engine::planted::{self, Bug};
 use ringlog_fuzz::seeds;
 use ringlog_fuzz::targets::{self, Target};
 
@@ -74,6 +75,18 @@ fn a_panic_and_a_large_allocation_are_found() {
             .fault
             .starts_with("allocates")
     );
+}
+
+/// If the directory's damage reached neither recovery nor an interrupted compaction, that target would pass with any engine.
+#[test]
+fn the_seeds_of_a_directory_find_planted_bugs() {
+    fn replay_seeds() {
+        for seed in stored("log_directory").values() {
+            targets::log_directory::run(seed);
+        }
+    }
+    planted::assert_fails_with(Bug::CompactionDiscarded, replay_seeds, "is lost");
+    planted::assert_fails_with(Bug::CrcSkippedInRecovery, replay_seeds, "invalid");
 }
 
 /// An input that a target does not survive.

@@ -17,7 +17,7 @@ const SECONDS: u64 = 15;
 const ANY_SEED: u32 = 0;
 
 /// Formats with few fields. At 100,000 inputs a second, a few seconds cover them.
-const SMALL: [&str; 7] = [
+const SMALL: [&str; 8] = [
     "epoch_checkpoint",
     "offset_index",
     "producer_snapshot",
@@ -25,6 +25,7 @@ const SMALL: [&str; 7] = [
     "text_files",
     "time_index",
     "transaction_index",
+    "zookeeper_replies",
 ];
 
 /// The largest single allocation and the longest input, as fuzz/README.md recommends. An input that takes a minute hangs; one that is
@@ -69,8 +70,8 @@ fn weight(target: &str) -> u64 {
     match target {
         // After a crash, these two parsers decide which records survive.
         "segment_recovery" | "journal_file" => 600,
-        // Each input creates a log, and may restart it several times, so a second covers only some dozen inputs.
-        "log_operations" => 150,
+        // Each input opens logs several times, so a second covers only some dozen inputs.
+        "log_operations" | "log_directory" => 73,
         "record_batch" => 2 * SECONDS,
         _ if SMALL.contains(&target) => 4,
         _ => SECONDS,

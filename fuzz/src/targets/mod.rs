@@ -6,6 +6,7 @@ pub mod epoch_checkpoint;
 #[cfg(feature = "all-parsers")]
 pub mod group_records;
 pub mod journal_file;
+pub mod log_directory;
 pub mod log_operations;
 #[cfg(feature = "all-parsers")]
 pub mod login_tokens;
@@ -32,6 +33,8 @@ pub mod time_index;
 pub mod transaction_index;
 #[cfg(feature = "all-parsers")]
 pub mod transaction_records;
+#[cfg(feature = "all-parsers")]
+pub mod zookeeper_replies;
 
 /// A target, as the replay of the gate runs it.
 pub struct Target {
@@ -54,6 +57,7 @@ pub const ALL: &[Target] = targets! {
     epoch_checkpoint: 10_000,
     group_records: 200,
     journal_file: 2_000,
+    log_directory: 2,
     log_operations: 20,
     login_tokens: 1_000,
     metadata_records: 400,
@@ -71,6 +75,7 @@ pub const ALL: &[Target] = targets! {
     time_index: 10_000,
     transaction_index: 10_000,
     transaction_records: 2_000,
+    zookeeper_replies: 2_000,
 };
 
 /// Splits off a part that begins with its two-byte length. A length beyond the input takes all of it.

@@ -3,16 +3,16 @@
 use md5::{Digest, Md5};
 
 /// The service and the host that every ZooKeeper expects.
-pub(super) const ZOOKEEPER_URI: &str = "zookeeper/zk-sasl-md5";
+pub const ZOOKEEPER_URI: &str = "zookeeper/zk-sasl-md5";
 
-pub(super) struct DigestResponse {
-    pub(super) token: String,
+pub struct DigestResponse {
+    pub token: String,
     /// The answer of a server that knows the password.
-    pub(super) proof: String,
+    pub proof: String,
 }
 
 /// `None` if the challenge is not one of this mechanism.
-pub(super) fn respond(
+pub fn respond(
     challenge: &str,
     (user, password): (&str, &str),
     uri: &str,

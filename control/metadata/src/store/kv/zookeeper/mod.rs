@@ -15,9 +15,9 @@
 //! The client is our own: `zookeeper-client` takes neither our rules for certificates nor our provider of cryptography.
 
 mod connection;
-mod digest_md5;
+pub mod digest_md5;
 mod multi;
-mod protocol;
+pub mod protocol;
 mod session;
 mod watch;
 

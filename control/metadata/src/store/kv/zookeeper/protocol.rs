@@ -149,19 +149,19 @@ impl Request {
 
 /// The data that a server needs to continue a session. The id of a new session is 0.
 #[derive(Clone, Default)]
-pub(super) struct SessionTicket {
+pub struct SessionTicket {
     pub(super) id: i64,
     password: Bytes,
     /// A server that is behind this transaction rejects the connection, so reads never go back.
     pub(super) last_zxid: i64,
     /// The session timeout: first as requested, then as the server has granted it.
-    pub(super) timeout_ms: i32,
+    pub timeout_ms: i32,
     /// The servers have rejected the SASL user, and accept the session without it.
     pub(super) skips_sasl: bool,
 }
 
 impl SessionTicket {
-    pub(super) fn request(timeout_ms: i32) -> SessionTicket {
+    pub fn request(timeout_ms: i32) -> SessionTicket {
         SessionTicket {
             password: Bytes::from_static(&[0; 16]),
             timeout_ms,
@@ -182,7 +182,7 @@ impl SessionTicket {
     }
 
     /// The ticket in the server's first message. `None`: the session has expired.
-    pub(super) fn renewed(&self, mut message: Bytes) -> Result<Option<SessionTicket>, Malformed> {
+    pub fn renewed(&self, mut message: Bytes) -> Result<Option<SessionTicket>, Malformed> {
         let _version = message.try_get_i32()?;
         let ticket = SessionTicket {
             timeout_ms: message.try_get_i32()?,
@@ -195,14 +195,14 @@ impl SessionTicket {
     }
 }
 
-pub(super) struct Reply {
-    pub(super) xid: i32,
-    pub(super) zxid: i64,
-    pub(super) result: Result<Bytes, Code>,
+pub struct Reply {
+    pub xid: i32,
+    pub zxid: i64,
+    pub result: Result<Bytes, Code>,
 }
 
 impl Reply {
-    pub(super) fn decode(mut message: Bytes) -> Result<Reply, Malformed> {
+    pub fn decode(mut message: Bytes) -> Result<Reply, Malformed> {
         Ok(Reply {
             xid: message.try_get_i32()?,
             zxid: message.try_get_i64()?,
@@ -214,8 +214,8 @@ impl Reply {
     }
 }
 
-/// The data and its version, from the reply to [`Request::get_data`].
-pub(super) fn data(mut body: Bytes) -> Result<(Bytes, i32), Malformed> {
+/// The data and its version, from the reply to `getData`.
+pub fn data(mut body: Bytes) -> Result<(Bytes, i32), Malformed> {
     let data = buffer(&mut body)?;
     for _zxids_and_times in 0..4 {
         body.try_get_i64()?;
@@ -223,8 +223,8 @@ pub(super) fn data(mut body: Bytes) -> Result<(Bytes, i32), Malformed> {
     Ok((data, body.try_get_i32()?))
 }
 
-/// The names in the reply to [`Request::get_children`].
-pub(super) fn children(mut body: Bytes) -> Result<Vec<String>, Malformed> {
+/// The names in the reply to `getChildren`.
+pub fn children(mut body: Bytes) -> Result<Vec<String>, Malformed> {
     let mut names = Vec::new();
     for _ in 0..body.try_get_i32()? {
         names.push(string(&mut body)?);
@@ -233,7 +233,7 @@ pub(super) fn children(mut body: Bytes) -> Result<Vec<String>, Malformed> {
 }
 
 /// Why a multi has failed, if it has. All its results are errors then, with the code 0 before the operation that failed.
-pub(super) fn multi_error(mut body: Bytes) -> Result<Option<Code>, Malformed> {
+pub fn multi_error(mut body: Bytes) -> Result<Option<Code>, Malformed> {
     let mut has_failed = false;
     loop {
         let (opcode, is_end, _code) = (body.try_get_i32()?, body.try_get_u8()? != 0, body.try_get_i32()?);
@@ -247,14 +247,14 @@ pub(super) fn multi_error(mut body: Bytes) -> Result<Option<Code>, Malformed> {
     }
 }
 
-/// The path in a message with the xid [`NOTIFICATION_XID`].
-pub(super) fn changed_path(mut body: Bytes) -> Result<String, Malformed> {
+/// The path in a message with the xid of a notification.
+pub fn changed_path(mut body: Bytes) -> Result<String, Malformed> {
     let (_kind, _state) = (body.try_get_i32()?, body.try_get_i32()?);
     string(&mut body)
 }
 
 /// Null counts as empty.
-pub(super) fn buffer(body: &mut Bytes) -> Result<Bytes, Malformed> {
+pub fn buffer(body: &mut Bytes) -> Result<Bytes, Malformed> {
     let length = usize::try_from(body.try_get_i32()?).unwrap_or(0);
     (length <= body.len())
         .then(|| body.split_to(length))
@@ -267,7 +267,7 @@ fn string(body: &mut Bytes) -> Result<String, Malformed> {
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the reply is not in ZooKeeper's protocol")]
-pub(super) struct Malformed;
+pub struct Malformed;
 
 impl From<TryGetError> for Malformed {
     fn from(_: TryGetError) -> Malformed {
@@ -277,7 +277,7 @@ impl From<TryGetError> for Malformed {
 
 /// An error code of `KeeperException`.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
-pub(super) struct Code(i32);
+pub struct Code(i32);
 
 impl Code {
     pub(super) const BAD_ARGUMENTS: Code = Code(-8);

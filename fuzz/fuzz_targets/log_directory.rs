@@ -1,0 +1,3 @@
+#![cfg_attr(fuzzing, no_main)]
+
+ringlog_fuzz::program!(log_directory);
