@@ -257,11 +257,6 @@ impl DataDirectory {
         self.has_checkpoints_of(&partition.topic, topic_id) && of_every_log.iter().any(Option::is_some)
     }
 
-    /// The last checkpointed high watermark of a partition.
-    pub fn high_watermark(&self, partition: &TopicPartition) -> Option<Offset> {
-        self.checkpoint(partition).high_watermark
-    }
-
     /// Creates a partition's directory with its `partition.metadata`, durably, and without checkpoints of an earlier one.
     #[cfg(feature = "internals")]
     pub fn create_partition(

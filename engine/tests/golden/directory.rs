@@ -68,7 +68,7 @@ fn a_directory_is_read_as_ever() {
         assert_eq!(state.log_start, checkpoint.log_start);
         assert_eq!(state.cleaned, checkpoint.cleaned);
         assert_eq!(
-            directory.high_watermark(&checkpoint.partition),
+            directory.checkpoint(&checkpoint.partition).high_watermark,
             checkpoint.high_watermark
         );
     }

@@ -138,7 +138,7 @@ impl Boot {
                     told.push(PartitionCheckpoint {
                         recovery_point: state.recovery_point,
                         log_start: state.log_start,
-                        high_watermark: directory.high_watermark(&partition),
+                        high_watermark: directory.checkpoint(&partition).high_watermark,
                         cleaned: state.cleaned,
                         partition,
                     });

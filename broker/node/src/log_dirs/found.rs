@@ -276,7 +276,10 @@ pub(super) fn read(
     Found {
         dir: index,
         state: directory.found_state(partition, topic.id),
-        high_watermark: directory.high_watermark(partition).filter(|_| is_known),
+        high_watermark: directory
+            .checkpoint(partition)
+            .high_watermark
+            .filter(|_| is_known),
         replay: TailFindings::default(),
     }
 }
@@ -307,7 +310,7 @@ fn rename_stray(
         Ok(()) => {
             // A log that no checkpoint knows after a crash is younger than the last checkpoint.
             let of_new_log = (!directory.was_clean()).then_some(Offset::ZERO);
-            if let Some(high_watermark) = directory.high_watermark(partition).or(of_new_log) {
+            if let Some(high_watermark) = directory.checkpoint(partition).high_watermark.or(of_new_log) {
                 let _all_records_count_otherwise = note_high_watermark(&to, high_watermark);
             }
             tracing::warn!(partition = %from.display(), stray = %to.display(), "renamed the directory of a partition that does not belong here")
