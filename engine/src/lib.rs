@@ -44,8 +44,10 @@
 //! This crate knows no socket and no cluster. It reaches disk and time through `reactor`.
 
 pub mod batch;
+pub mod cache;
 pub mod clock;
 pub mod directory;
+pub mod format;
 #[cfg_attr(
     not(feature = "internals"),
     allow(dead_code, reason = "only tools and tests read some parts of the format")
@@ -53,7 +55,11 @@ pub mod directory;
 pub mod journal;
 pub mod log;
 pub mod planted;
+pub mod producers;
+pub mod recovery;
 pub mod replica;
+pub mod segment;
 pub mod thresholds;
+pub mod upkeep;
 
 pub use directory::{LogDirectory, ShardLogs};

@@ -86,7 +86,7 @@ types::planted_bugs! {
         AbortedRecordsMapped,
     }
 
-    /// Each has a schedule in `engine/tests/journal/planted.rs`.
+    /// Each has a schedule in `engine/tests/journal/crashes/planted.rs`.
     OF_DISK_SCHEDULES {
         /// Old segments go before the entry of the new one is on the disk.
         RetentionBeforeDirectorySync,

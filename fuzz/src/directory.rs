@@ -11,7 +11,8 @@ mod topics;
 use std::path::Path;
 
 use engine::LogDirectory;
-use engine::log::{Log, ScrubRules};
+use engine::log::Log;
+use engine::upkeep::ScrubRules;
 use reactor::sim::{self, Outcome, SimConfig, SimDisk};
 use types::Offset;
 

@@ -8,12 +8,12 @@ use std::{fs, io};
 use bytes::{BufMut, BytesMut};
 use engine::batch::{BatchBuilder, BatchProducer};
 use engine::directory::{MetaProperties, encode_topic_ids};
-use engine::log::epoch_cache::EpochEntry;
-use engine::log::producer_state::{Appended, ProducerStates};
-use engine::log::{
-    AbortedTransaction, CheckStart, check_segment, checkpoint, partition_metadata, producer_snapshot,
-    transaction_index,
+use engine::format::epoch_cache::EpochEntry;
+use engine::format::{
+    AbortedTransaction, CheckStart, check_segment, checkpoint, partition_metadata, transaction_index,
 };
+use engine::log::Appended;
+use engine::producers::{ProducerStates, producer_snapshot};
 use metadata::quorum::{ElectionState, ReplicaKey};
 use metadata::store::kraft::encode_election_state;
 use metadata::store::shared::Position;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use engine::batch::{BatchHeader, Batches};
-use engine::log::epoch_cache::EpochCache;
+use engine::format::epoch_cache::EpochCache;
 use reactor::sim::SimDisk;
 use reactor::sim::seeds::Violation;
 use types::Offset;

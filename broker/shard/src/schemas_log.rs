@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use engine::batch::{Batch, Batches};
-use engine::log::{AbortedTransaction, ReadError};
+use engine::format::AbortedTransaction;
+use engine::log::ReadError;
 use net::registry::{Chunk, Position, ReadRequest};
 use registry::TOPIC;
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionId, TopicIdPartition};

@@ -11,7 +11,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::log::is_disk_failure;
+use engine::segment::is_disk_failure;
 use metadata::image::Impairment;
 use metadata::service::DiskHealth;
 use node::Node;

@@ -3,12 +3,12 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use reactor::disk;
+use reactor::{File, OpenMode, disk};
+use uuid::Uuid;
 
-pub use crate::log::close::disown;
-use crate::log::close::{aside_dir_name, remove_dir_later, remove_in_place};
-use crate::log::file_name::{FileKind, FileName, PARTITION_METADATA, Suffix};
-use crate::log::{is_disk_full, partition_metadata};
+use crate::format::{FileKind, FileName, NAME_BYTES_MAX, PARTITION_METADATA, Suffix, partition_metadata};
+use crate::log::Log;
+use crate::segment::{is_disk_full, trash};
 
 /// Size of all segments. Blocking.
 pub fn size_bytes(dir: &Path) -> io::Result<u64> {
@@ -83,6 +83,64 @@ fn rename(dir: &Path) -> io::Result<Option<PathBuf>> {
     }
 }
 
+/// Suffix of a partition directory that is being deleted.
+pub const DELETE_DIR_SUFFIX: &str = "-delete";
+
+/// `topic-partition.<uuid>-delete`. The topic is shortened if the name would be too long.
+fn aside_dir_name(partition: &str) -> String {
+    let (topic, number) = partition.rsplit_once('-').unwrap_or((partition, "0"));
+    let id = Uuid::from_u64_pair(reactor::random_u64(), reactor::random_u64());
+    let suffix = format!("-{number}.{}{DELETE_DIR_SUFFIX}", id.simple());
+    let room = NAME_BYTES_MAX.saturating_sub(suffix.len()).min(topic.len());
+    // Topic names are ASCII. In any other name, `room` may fall inside a character; then the topic is left out.
+    let topic = topic.get(..room).unwrap_or_default();
+    format!("{topic}{suffix}")
+}
+
+/// Removes a partition's directory that could not be renamed, because its parent needs a new block for the longer name. After a
+/// crash it is whole, disowned or empty. Blocking.
+fn remove_in_place(dir: &Path) -> io::Result<()> {
+    disown(dir)?;
+    for entry in disk::read_dir(dir)? {
+        let path = dir.join(&entry.name);
+        if entry.is_dir {
+            disk::remove_dir_all(&path)?;
+        } else if entry.name != PARTITION_METADATA {
+            disk::remove_file(&path)?;
+        }
+    }
+    disk::sync_dir(dir)?;
+    disk::remove_dir_all(dir)
+}
+
+/// Marks a partition's directory as no replica. Overwrites the topic id with one of the same length, which needs no space. Blocking.
+pub fn disown(dir: &Path) -> io::Result<()> {
+    let file = File::open(&dir.join(PARTITION_METADATA), OpenMode::Create)?;
+    let text = partition_metadata::encode(partition_metadata::DISOWNED);
+    file.write_all_at(text.as_bytes(), 0)?;
+    file.sync_data_blocking()
+}
+
+fn remove_dir_later(dir: PathBuf, delay_ms: i64) {
+    reactor::spawn(async move {
+        reactor::sleep(trash::delay(delay_ms)).await;
+        if let Err(error) = reactor::remove_dir_gently(dir.clone(), ".log").await {
+            tracing::warn!(dir = %dir.display(), %error, "deleted partition stays until the next start");
+        }
+    })
+    .detach();
+}
+
+impl Log {
+    /// Closes the log without an fsync, and deletes its directory as [`delete`] does.
+    #[reactor::boxed(?Send)]
+    pub async fn delete(self) -> io::Result<()> {
+        let (dir, delay_ms) = (self.dir(), self.config().file_delete_delay_ms);
+        self.abandon().await;
+        delete(vec![dir], delay_ms).await
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use reactor::sim::{Halt, HaltAfter, Outcome, SimConfig, SimDisk};
@@ -151,5 +209,16 @@ mod tests {
             assert!(matches!(checked, Ok(Outcome::Done(()))), "{checked:?}");
         }
         assert!(remnant_count > 0);
+    }
+
+    #[test]
+    fn names_of_deleted_partitions_fit_and_tell_the_partition() {
+        let name = aside_dir_name("my-topic-12");
+        assert!(
+            name.starts_with("my-topic-12.") && name.ends_with("-delete"),
+            "{name}"
+        );
+        let long = aside_dir_name(&format!("{}-7", "t".repeat(249)));
+        assert!(long.len() <= NAME_BYTES_MAX && long.contains("-7."), "{long}");
     }
 }

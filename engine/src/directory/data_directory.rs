@@ -13,11 +13,11 @@ use super::clean_shutdown;
 use super::dir_name::DirName;
 use super::meta_properties::{MetaProperties, MetaPropertiesError};
 use super::offset_checkpoint::OffsetCheckpoint;
+use crate::format::{CheckpointError, PARTITION_METADATA, partition_metadata};
 use crate::journal::JournalError;
-use crate::log::checkpoint::CheckpointError;
-use crate::log::file_name::PARTITION_METADATA;
-use crate::log::{DiskFault, OpenState, partition_metadata};
+use crate::log::DiskFault;
 use crate::planted::{self, Bug};
+use crate::recovery::OpenState;
 use types::{Offset, TopicPartition};
 
 const META_PROPERTIES: &str = "meta.properties";

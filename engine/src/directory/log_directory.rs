@@ -13,8 +13,8 @@ use uuid::Uuid;
 use super::data_directory::{DataDirectory, DirectoryError, PartitionCheckpoint};
 use super::pending_replay::PendingReplay;
 use super::reserve::reserved_bytes;
-use crate::journal::{self, JournalConfig, JournalError, JournalPaths, Owner, Owners, Replayed, Ring};
-use crate::log::OpenState;
+use crate::journal::{self, JournalConfig, JournalError, JournalPaths, Replayed, Ring};
+use crate::recovery::{OpenState, Owner, Owners, replay};
 
 /// A log directory that this process has locked. All threads share it, and each shard opens its logs through a
 /// [`ShardLogs`](super::ShardLogs). The methods that are not `async` block on the disk.
@@ -123,7 +123,7 @@ impl LogDirectory {
     /// Copies the records that only the journal has into the segments. Call it before any log is opened. After
     /// [`JournalError::NoRoom`], the other logs may be opened, and [`LogDirectory::resume_replay`] continues.
     pub fn replay(&self, owners: impl Owners + Copy) -> Result<Replayed, JournalError> {
-        let replayed = journal::replay(self.journal_paths(), owners);
+        let replayed = replay(self.journal_paths(), owners);
         if let Err(JournalError::NoRoom(part)) = &replayed {
             let with_owner = |key: &TopicIdPartition| Some((*key, owners.owner(*key)?));
             self.replay

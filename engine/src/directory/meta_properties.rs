@@ -4,7 +4,7 @@
 use thiserror::Error;
 use uuid::Uuid;
 
-use crate::log::partition_metadata::{from_base64, to_base64};
+use crate::format::{from_base64, to_base64};
 
 /// Version 1 of the file, which Kafka writes since KRaft.
 #[derive(Clone, Debug, PartialEq, Eq)]

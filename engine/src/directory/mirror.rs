@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use reactor::disk::{self, Stat};
 use reactor::{File, OpenMode};
 
-use crate::log::file_name::{FileKind, FileName, REUSED_SEGMENT, Suffix};
+use crate::format::{FileKind, FileName, REUSED_SEGMENT, Suffix};
 use types::Offset;
 
 /// The copy of a partition's directory. All methods block.

@@ -8,7 +8,7 @@
 //! log-start-offset-checkpoint        partition -> first offset that is not deleted
 //! replication-offset-checkpoint      partition -> high watermark
 //! cleaner-offset-checkpoint          partition -> all records below this offset are compacted
-//! orders-0/                          a partition; see `log::file_name`
+//! orders-0/                          a partition; see `format::file_name`
 //! orders-0.<uuid>-delete/            a deleted partition, until its files are removed
 //! orders-0.ringlog-<uuid>-future/    an unfinished copy of a partition from another directory
 //! ```
@@ -30,6 +30,7 @@ mod shard_logs;
 mod stray;
 mod topic_ids;
 
+pub use crate::format::file_name::stray_dir;
 pub use close::LogsAtClose;
 pub use data_directory::{
     DataDirectory, DirectoryError, PartitionCheckpoint, create_durably, read_meta_properties,
@@ -41,7 +42,7 @@ pub use mirror::Mirror;
 pub use pending_replay::PendingReplay;
 pub use reserve::reserved_bytes;
 pub use shard_logs::{OpenLogError, ShardLogs};
-pub use stray::{Stray, find_strays, note_high_watermark, stray_dir};
+pub use stray::{Stray, find_strays, note_high_watermark};
 pub use topic_ids::TOPIC_IDS;
 #[cfg(feature = "internals")]
 pub use {

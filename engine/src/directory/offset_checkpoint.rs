@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::log::checkpoint::{CheckpointError, encode_lines, parse_lines};
+use crate::format::{CheckpointError, encode_lines, parse_lines};
 use types::{Offset, PartitionId, TopicPartition};
 
 const VERSION: i32 = 0;

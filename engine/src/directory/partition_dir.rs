@@ -4,9 +4,7 @@ use std::path::Path;
 
 use uuid::Uuid;
 
-use super::stray::stray_dir;
-use crate::log::file_name::PARTITION_METADATA;
-use crate::log::partition_metadata;
+use crate::format::{PARTITION_METADATA, partition_metadata, stray_dir};
 
 /// Makes the directory belong to exactly this topic. Blocking; syncs three times.
 ///

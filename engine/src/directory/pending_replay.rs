@@ -12,7 +12,8 @@ use reactor::sync::lock;
 use types::{Offset, TopicIdPartition};
 
 use super::log_directory::LogDirectory;
-use crate::journal::{JournalError, Owner, Owners, Replayed, resume};
+use crate::journal::{JournalError, Replayed};
+use crate::recovery::{Owner, Owners, resume};
 
 /// The state of one log directory, shared by all threads. A poisoned lock is usable: a replay may be interrupted at any point.
 #[derive(Debug)]

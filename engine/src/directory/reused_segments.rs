@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use reactor::disk;
 
 use super::data_directory::{DataDirectory, DirectoryError, io_error};
-use crate::journal::{JOURNAL_DIR, JournalPaths, Journaled};
-use crate::log::OpenState;
-use crate::log::file_name::REUSED_SEGMENT;
-use crate::log::reuse::length;
+use crate::format::REUSED_SEGMENT;
+use crate::journal::{JOURNAL_DIR, JournalPaths};
+use crate::recovery::{Journaled, OpenState, end_reuse};
+use crate::segment::forget_length;
 use types::{TopicIdPartition, TopicPartition};
 
 impl DataDirectory {
@@ -45,8 +45,7 @@ impl DataDirectory {
                 ..self.open_state(partition)
             };
             let dir = self.partition_dir(partition);
-            length::recover(&dir, &start, journaled.receipts(key))
-                .map_err(failed("cut the reused segment of", dir))
+            end_reuse(&dir, &start, journaled.receipts(key)).map_err(failed("cut the reused segment of", dir))
         });
         // One failure must not leave the other segments as they are.
         ended.fold(Ok(()), Result::and)
@@ -60,7 +59,7 @@ impl DataDirectory {
         }
         self.reusing_partitions()?.iter().try_for_each(|partition| {
             let dir = self.partition_dir(partition);
-            length::forget(&dir).map_err(failed("remove the stale length in", dir))
+            forget_length(&dir).map_err(failed("remove the stale length in", dir))
         })
     }
 }

@@ -15,8 +15,11 @@ use super::data_directory::{DirectoryError, PartitionCheckpoint};
 use super::dir_name::DirName;
 use super::log_directory::LogDirectory;
 use super::partition_dir;
+use crate::cache::RecordCache;
 use crate::journal::{self, Journal, JournalConfig, JournalError, JournalMetrics};
-use crate::log::{Log, LogConfig, OpenError, OpenState, RecordCache, RecoveryReport, is_disk_failure};
+use crate::log::{Log, LogConfig};
+use crate::recovery::{OpenState, RecoveryReport};
+use crate::segment::{OpenError, is_disk_failure};
 
 /// How long a move waits for the journal that it leaves. Requests to the partition wait meanwhile. A guess.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);

@@ -9,29 +9,13 @@ use uuid::Uuid;
 
 use super::dir_name::DirName;
 use crate::batch::{BatchHeader, HEADER_BYTES, MAGIC};
-use crate::log::file_name::{FileKind, FileName, PARTITION_METADATA, Suffix};
-use crate::log::offset_index::{IndexEntry, OffsetIndex};
-use crate::log::partition_metadata;
+use crate::format::{
+    FileKind, FileName, IndexEntry, NAME_BYTES_MAX, OffsetIndex, PARTITION_METADATA, STRAY_DIR_SUFFIX,
+    Suffix, partition_metadata,
+};
 
-/// Suffix of a renamed partition directory, the same as Kafka's.
-const STRAY_DIR_SUFFIX: &str = "-stray";
 /// An empty file in a stray, whose name ends with an offset.
 const HIGH_WATERMARK: &str = "ringlog-high-watermark-";
-/// File systems allow names of 255 bytes.
-const NAME_BYTES_MAX: usize = 255;
-
-/// The new path for a stray partition directory: `topic-partition.<id>-stray` in the same parent. The front is
-/// shortened if the name would be too long.
-pub fn stray_dir(partition: &Path) -> PathBuf {
-    let name = partition
-        .file_name()
-        .and_then(|name| name.to_str())
-        .unwrap_or_default();
-    let id = Uuid::from_u64_pair(reactor::random_u64(), reactor::random_u64());
-    let suffix = format!(".{}{STRAY_DIR_SUFFIX}", id.simple());
-    let room = name.len().min(NAME_BYTES_MAX - suffix.len());
-    partition.with_file_name(format!("{}{suffix}", name.get(..room).unwrap_or_default()))
-}
 
 /// Keeps the checkpointed high watermark in a new stray, because the checkpoint files forget the partition. A leader that crashes often has
 /// records above it that no other replica gets. Without the note, all records count as committed.
@@ -152,6 +136,7 @@ fn batch_at(file: &File, position: u64) -> io::Result<Option<FoundBatch>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::format::stray_dir;
 
     /// If this fails, a broker does not start, because the new name of a stray directory is too long.
     #[test]

@@ -14,8 +14,8 @@ use types::{Offset, TopicIdPartition, TopicPartition};
 use uuid::Uuid;
 
 use super::data_directory::{DataDirectory, DirectoryError, PartitionCheckpoint, write};
-use crate::log::is_disk_full;
-use crate::log::partition_metadata::{from_base64, to_base64};
+use crate::format::{from_base64, to_base64};
+use crate::segment::is_disk_full;
 
 pub const TOPIC_IDS: &str = "ringlog-checkpoint-topic-ids";
 

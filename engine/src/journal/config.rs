@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-use crate::log::ReuseSpace;
+use crate::segment::ReuseSpace;
 
 const MIB: u64 = 1 << 20;
+
 /// The journal takes at most the size of its disk divided by this number.
 const DISK_PART: u64 = 8;
 

@@ -6,10 +6,9 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
-use super::format::FormatError;
-use super::replay::Replayed;
-use crate::log::OpenError;
-use crate::log::fault::{copy_of, is_disk_failure, is_disk_full};
+use super::replayed::Replayed;
+use crate::journal::files::format::FormatError;
+use crate::segment::{OpenError, copy_of, is_disk_failure, is_disk_full};
 
 /// Why a journal cannot be opened or replayed.
 #[derive(Clone, Debug, Error)]
@@ -50,7 +49,7 @@ pub enum JournalError {
 }
 
 impl JournalError {
-    pub(super) fn io(path: &std::path::Path, operation: &'static str, source: io::Error) -> JournalError {
+    pub(crate) fn io(path: &std::path::Path, operation: &'static str, source: io::Error) -> JournalError {
         JournalError::Io {
             path: path.to_owned(),
             operation,
@@ -79,7 +78,7 @@ impl JournalError {
         io::Error::new(plain.kind(), self)
     }
 
-    pub(super) fn is_disk_full(&self) -> bool {
+    pub(crate) fn is_disk_full(&self) -> bool {
         is_disk_full(&self.to_io())
     }
 

@@ -13,14 +13,14 @@ use reactor::sync::Notify;
 
 use super::config::JournalConfig;
 use super::error::{JournalError, JournalFault};
-use super::format::{EntryHeader, EntryKind, FRAME_HEADER_BYTES, entry_bytes, frame_bytes};
+use super::load::DiskLoad;
+use super::logs::JournaledLog;
 use super::member::Member;
-use super::outbox::Body;
 use super::ring::Ring;
-use super::{checkpoint, settle};
-use crate::log::RecordCache;
-use crate::log::disk_load::DiskLoad;
-use crate::log::handle::Inner as LogInner;
+use super::{checkpoint, write_behind};
+use crate::cache::RecordCache;
+use crate::journal::files::format::{EntryHeader, EntryKind, FRAME_HEADER_BYTES, entry_bytes, frame_bytes};
+use crate::journal::ring::outbox::Body;
 use crate::planted::{self, Bug};
 
 /// Maximum bytes that the tail cache of one log keeps after they are written. The file serves older records just as
@@ -37,7 +37,9 @@ const ROLL_EVERY: Duration = Duration::from_millis(3);
 ///
 /// [`ShardLogs`](crate::ShardLogs) keeps this contract:
 /// - run [`replay`](super::replay()) over a directory before you open its journal;
+
 /// - pass the handle to [`Log::open`](crate::log::Log::open) for every log of this shard in that directory;
+
 /// - close the logs before the handle. The last shard closes the journal. A closed journal is invalid, so the next start replays nothing.
 #[derive(Clone)]
 pub struct Journal {
@@ -80,7 +82,7 @@ impl Journal {
         let member = Member::new(ring.clone(), ring.rounds.join(sequence)?, cache);
         let task = reactor::spawn(checkpoint::run_parts(member.clone()));
         member.checkpoint_task.set(Some(task));
-        reactor::spawn(settle::run(member.clone())).detach();
+        reactor::spawn(write_behind::run(member.clone())).detach();
         Some(Journal { member })
     }
 
@@ -183,18 +185,18 @@ impl Journal {
     }
 
     /// Registers a log with entries that its synced segments may lack. A checkpoint will sync them.
-    pub(crate) fn note_dirty(&self, log: Weak<LogInner>) {
+    pub(crate) fn note_dirty(&self, log: Weak<dyn JournaledLog>) {
         self.member.dirty.borrow_mut().push(log);
         self.load().replace_dirty_logs(0, 1);
     }
 
     /// Registers a log with bytes that its file lacks.
-    pub(crate) fn note_unsettled(&self, log: Weak<LogInner>) {
+    pub(crate) fn note_unwritten(&self, log: Weak<dyn JournaledLog>) {
         let member = &self.member;
-        if member.unsettled.borrow().is_empty() {
+        if member.unwritten_logs.borrow().is_empty() {
             member.unwritten.notify_one();
         }
-        member.unsettled.borrow_mut().push_back(log);
+        member.unwritten_logs.borrow_mut().push_back(log);
         member.count_active_logs();
     }
 
@@ -236,7 +238,7 @@ impl Journal {
     /// Maximum bytes that one log keeps for readers although its file has them: an equal share of the limit for all
     /// logs, at most a few responses.
     pub(crate) fn kept_bytes(&self) -> u64 {
-        let logs = self.member.unsettled.borrow().len().max(1) as u64;
+        let logs = self.member.unwritten_logs.borrow().len().max(1) as u64;
         (self.config().kept_bytes_max / logs).min(KEPT_BYTES_MAX)
     }
 

@@ -11,23 +11,23 @@ use reactor::sync::Notify;
 use reactor::{Instant, Task};
 
 use super::admission::Admission;
-use super::checkpoint::Seat;
 use super::error::JournalFault;
-use super::format::{EntryHeader, EntryKind};
-use super::outbox::{Body, Outbox};
+use super::logs::JournaledLog;
 use super::ring::Ring;
-use crate::log::RecordCache;
-use crate::log::handle::Inner as LogInner;
+use crate::cache::RecordCache;
+use crate::journal::checkpoint::rounds::Seat;
+use crate::journal::files::format::{EntryHeader, EntryKind};
+use crate::journal::ring::outbox::{Body, Outbox};
 
 pub(crate) struct Member {
     pub(super) ring: Arc<Ring>,
     pub(super) seat: Seat,
     pub(super) cache: RecordCache,
     /// Logs with entries that their synced segments may lack.
-    pub(super) dirty: RefCell<Vec<Weak<LogInner>>>,
+    pub(super) dirty: RefCell<Vec<Weak<dyn JournaledLog>>>,
     /// Logs with bytes that their files lack, in the order in which they began to wait.
-    pub(super) unsettled: RefCell<VecDeque<Weak<LogInner>>>,
-    /// The length of `unsettled` as the load of the disk counts it.
+    pub(super) unwritten_logs: RefCell<VecDeque<Weak<dyn JournaledLog>>>,
+    /// The length of `unwritten_logs` as the load of the disk counts it.
     counted_logs: Cell<usize>,
     pub(super) unwritten_bytes: Cell<u64>,
     /// Bytes that bypassed the journal since they last raised `checkpoints_done`.
@@ -63,7 +63,7 @@ impl Member {
             seat,
             cache,
             dirty: RefCell::default(),
-            unsettled: RefCell::default(),
+            unwritten_logs: RefCell::default(),
             counted_logs: Cell::default(),
             unwritten_bytes: Cell::default(),
             direct_bytes: Cell::default(),
@@ -131,7 +131,7 @@ impl Member {
 
     /// Tells the load of the disk how many logs of this shard are active now.
     pub(super) fn count_active_logs(&self) {
-        let count = self.unsettled.borrow().len();
+        let count = self.unwritten_logs.borrow().len();
         let before = self.counted_logs.replace(count);
         if before != count {
             self.ring.load.0.replace_active_logs(before, count);

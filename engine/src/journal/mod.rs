@@ -1,88 +1,56 @@
 //! The journal of a log directory: one synced write for the appends of all its partitions, on all shards. Their segments are synced later.
 //!
-//! Read [`Journal`] first: it is a shard's handle, and `member` is its state. The [`Ring`] is the part that all shards share: `outbox`,
-//! `frames` and `writer` are its group commit. `settle` writes the segments, and `checkpoint` syncs them and frees journal files. `aside` saves records
-//! whose segment cannot be written. [`replay()`] is the start after a crash. [`format`](mod@format) shows the layout of the
-//! files, and [`scan`] finds the frames of a file.
+//! Read [`Journal`] first: it is a shard's handle, and `member` is its state. It reaches its logs only through the trait in `logs`.
 //!
-//! `erase` overwrites frames whose records were deleted. `external` keeps the files on a disk of their own. `link` finds them there after a
-//! crash, `origin` says who may delete them, and `orphan` erases those that no log directory uses.
+//! | part | job |
+//! |---|---|
+//! | `ring` | the group commit that all shards share, and the erasure of deleted records |
+//! | `files` | the [`format`](mod@format) of the files, their place on this disk or another one, and their contents after a crash |
+//! | `load` | the load of the disk, and the choice of a batch's route |
+//! | `admission` | makes producers wait while the disk is behind |
+//! | `write_behind`, `checkpoint` | write and sync the segments, and free the journal's files |
 //!
 //! ```text
 //! append -> group (memory) -> frame (O_DIRECT, RWF_DSYNC) -> durable: commit resolves
-//!       \-> tail (memory) --settle--> segment (page cache) --checkpoint--> synced: recovery point, files free
+//!       \-> tail (memory) --write behind--> segment (page cache) --checkpoint--> synced: recovery point, files free
 //!
 //! large batch -> tail (memory) --sync of the log--> segment (O_DIRECT, fdatasync) -> durable
 //!                            \--write--> reused segment (O_DIRECT) -> receipt in a group -> durable
 //! ```
 
 mod admission;
-pub(crate) mod aside;
 mod backlog;
 mod checkpoint;
 mod config;
-mod contents;
-mod durable_ends;
-mod erase;
 mod error;
-mod external;
-mod file_list;
-mod files;
-#[cfg(feature = "internals")]
-pub mod format;
-#[cfg(not(feature = "internals"))]
-pub(crate) mod format;
-mod frames;
-mod group;
-mod growth;
+pub(crate) mod files;
 mod handle;
-mod journaled;
-mod link;
+mod load;
+mod logs;
 mod member;
-mod moved;
-mod origin;
-mod orphan;
-mod outbox;
-mod owner;
-mod replay;
+mod replayed;
 mod ring;
-mod ring_file;
-#[cfg(feature = "internals")]
-pub mod scan;
-#[cfg(not(feature = "internals"))]
-pub(crate) mod scan;
-mod settle;
-mod stragglers;
-mod target;
-mod wakeup;
-mod writer;
+mod write_behind;
 
-pub(crate) use aside::has_any as has_records_aside;
 pub use backlog::Backlog;
 pub use config::JournalConfig;
 pub use error::JournalError;
+pub use files::aside::has_any as has_records_aside;
+pub use files::file_list::missing_files;
+pub use files::link::{JournalPaths, linked_from};
+pub use files::orphan::Orphan;
+pub use files::{FILE_EXTENSION, JOURNAL_DIR, format, remove_surplus, ring_dir, scan};
+pub use handle::{Journal, JournalMetrics};
+pub use replayed::{Loss, Replayed};
+pub use ring::Ring;
+
+pub(crate) use checkpoint::rescue::Rescue;
 pub(crate) use error::JournalFault;
-pub use files::JOURNAL_DIR;
-pub use handle::JournalMetrics;
-pub use link::JournalPaths;
-pub use orphan::Orphan;
-pub use owner::{Owner, Owners};
-pub use replay::{Loss, Replayed};
-#[cfg(feature = "internals")]
-pub use {
-    file_list::missing_files,
-    files::{FILE_EXTENSION, remove_surplus, ring_dir},
-    handle::Journal,
-    journaled::{Journaled, JournaledBatch},
-    link::linked_from,
-    replay::{replay, resume},
-    ring::Ring,
-};
-#[cfg(not(feature = "internals"))]
-pub(crate) use {
-    files::{remove_surplus, ring_dir},
-    handle::Journal,
-    journaled::Journaled,
-    replay::{replay, resume},
-    ring::Ring,
-};
+pub(crate) use files::aside::{self, AsideWriter};
+pub(crate) use files::contents::{self, Contents, Gaps, Receipts, list};
+pub(crate) use files::format::{ENTRY_HEADER_BYTES, Entry, EntryHeader, EntryKind, FRAME_HEADER_BYTES};
+pub(crate) use files::{file_list, oldest_first};
+pub(crate) use load::WriteSlot;
+pub(crate) use load::route::{LogFacts, Route, choose_route};
+pub(crate) use load::route_trial::CommitKind;
+pub(crate) use logs::{JournaledLog, LogFuture};

@@ -10,15 +10,13 @@ use std::io;
 use bytes::BytesMut;
 use thiserror::Error;
 
-use super::fault::{DiskFault, is_disk_failure, is_disk_full};
-use super::producer_state::{self, ProducerError, Verdict};
+use super::fault::DiskFault;
 use super::state::State;
-use super::transaction_index::{self, AbortedTransaction};
-use crate::batch::{
-    Batch, BatchInfo, EndTransactionMarker, Origin, TimestampType, assign, set_log_append_time,
-    set_max_timestamp,
-};
+use crate::batch::{Batch, BatchInfo, Origin, TimestampType, assign, set_log_append_time, set_max_timestamp};
+use crate::format::{AbortedTransaction, coordinator_epoch, transaction_index};
 use crate::planted::{self, Bug};
+use crate::producers::{ProducerBatch, ProducerError, Verdict};
+use crate::segment::{is_disk_failure, is_disk_full};
 use types::{LeaderEpoch, Offset, Timestamp};
 
 /// Details of an append that are not in the batch.
@@ -315,7 +313,7 @@ impl State {
         now: Timestamp,
     ) {
         if let Some(producer) = info.producer {
-            self.producers.record(&producer_state::Appended {
+            self.producers.record(&ProducerBatch {
                 producer,
                 base_offset,
                 last_offset,
@@ -356,15 +354,4 @@ impl State {
             size_bytes,
         }
     }
-}
-
-/// Coordinator epoch of a transaction marker. `None` if the batch is not a readable marker.
-pub(crate) fn coordinator_epoch(batch: &Batch<'_>) -> Option<i32> {
-    /// A marker is one record with a value of 6 bytes.
-    const MARKER_BYTES_MAX: usize = 4096;
-    let records = batch.records(MARKER_BYTES_MAX).ok()?;
-    let record = records.iter().next()?.ok()?;
-    EndTransactionMarker::parse(record.value?)
-        .ok()
-        .map(|marker| marker.coordinator_epoch)
 }

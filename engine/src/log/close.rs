@@ -2,28 +2,18 @@
 
 use std::io;
 use std::ops::Range;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use reactor::{File, OpenMode, disk};
-use types::Offset;
-use uuid::Uuid;
+use reactor::disk;
 
 use super::fault::{DiskFault, FaultScope};
-use super::file_name::{FileKind, PARTITION_METADATA};
 use super::handle::Log;
-use super::partition_metadata;
-use super::segment::write_whole;
 use super::state::State;
-use super::synced_segments;
-use super::tail_cache::TailCache;
-use super::trash;
-use crate::directory::closed_log;
-
-/// Suffix of a partition directory that is being deleted.
-pub const DELETE_DIR_SUFFIX: &str = "-delete";
-/// Longest file name that file systems accept, in bytes.
-const NAME_MAX: usize = 255;
+use crate::cache::TailCache;
+use crate::format::synced_segments;
+use crate::journal::JournaledLog;
+use crate::segment::write_whole;
+use types::Offset;
 
 impl Log {
     /// Syncs the log and writes its indexes, producer snapshot and leader epochs, so that the next start need not read
@@ -96,14 +86,6 @@ impl Log {
         Ok(self.inner.state.borrow().flush.truncations() == truncations)
     }
 
-    /// Closes the log without an fsync, and deletes its directory as [`closed_log::delete`] does.
-    #[reactor::boxed(?Send)]
-    pub async fn delete(self) -> io::Result<()> {
-        let (dir, delay_ms) = (self.dir(), self.config().file_delete_delay_ms);
-        self.abandon().await;
-        closed_log::delete(vec![dir], delay_ms).await
-    }
-
     /// Closes the log without an fsync, and leaves its directory as it is. The journal no longer keeps its records.
     #[reactor::boxed(?Send)]
     pub async fn abandon(self) {
@@ -129,7 +111,7 @@ impl Log {
     }
 
     /// Looks again after each sync.
-    pub(super) async fn wait_until(&self, is_reached: impl Fn(&State) -> bool) {
+    pub(crate) async fn wait_until(&self, is_reached: impl Fn(&State) -> bool) {
         loop {
             let synced = self.inner.synced.notified();
             if is_reached(&self.inner.state.borrow()) {
@@ -156,10 +138,7 @@ impl State {
         }
         let mut index = self.active.index.clone();
         index.finish();
-        for (kind, bytes) in [
-            (FileKind::OffsetIndex, index.offsets.encode()),
-            (FileKind::TimeIndex, index.times.encode()),
-        ] {
+        for (kind, bytes) in index.files() {
             let path = self.active.segment.path(&self.dir, kind);
             write_whole(&path, &bytes)?;
             self.flush.derived_written(path);
@@ -196,66 +175,5 @@ impl State {
             source: Arc::new(io::Error::other(reason)),
             scope: FaultScope::Log,
         });
-    }
-}
-
-/// `topic-partition.<uuid>-delete`. The topic is shortened if the name would be too long.
-pub(crate) fn aside_dir_name(partition: &str) -> String {
-    let (topic, number) = partition.rsplit_once('-').unwrap_or((partition, "0"));
-    let id = Uuid::from_u64_pair(reactor::random_u64(), reactor::random_u64());
-    let suffix = format!("-{number}.{}{DELETE_DIR_SUFFIX}", id.simple());
-    let room = NAME_MAX.saturating_sub(suffix.len()).min(topic.len());
-    // Topic names are ASCII. In any other name, `room` may fall inside a character; then the topic is left out.
-    let topic = topic.get(..room).unwrap_or_default();
-    format!("{topic}{suffix}")
-}
-
-/// Removes a partition's directory that could not be renamed, because its parent needs a new block for the longer name. After a
-/// crash it is whole, disowned or empty. Blocking.
-pub(crate) fn remove_in_place(dir: &Path) -> io::Result<()> {
-    disown(dir)?;
-    for entry in disk::read_dir(dir)? {
-        let path = dir.join(&entry.name);
-        if entry.is_dir {
-            disk::remove_dir_all(&path)?;
-        } else if entry.name != PARTITION_METADATA {
-            disk::remove_file(&path)?;
-        }
-    }
-    disk::sync_dir(dir)?;
-    disk::remove_dir_all(dir)
-}
-
-/// Marks a partition's directory as no replica. Overwrites the topic id with one of the same length, which needs no space. Blocking.
-pub fn disown(dir: &Path) -> io::Result<()> {
-    let file = File::open(&dir.join(PARTITION_METADATA), OpenMode::Create)?;
-    let text = partition_metadata::encode(partition_metadata::DISOWNED);
-    file.write_all_at(text.as_bytes(), 0)?;
-    file.sync_data_blocking()
-}
-
-pub(crate) fn remove_dir_later(dir: PathBuf, delay_ms: i64) {
-    reactor::spawn(async move {
-        reactor::sleep(trash::delay(delay_ms)).await;
-        if let Err(error) = reactor::remove_dir_gently(dir.clone(), ".log").await {
-            tracing::warn!(dir = %dir.display(), %error, "deleted partition stays until the next start");
-        }
-    })
-    .detach();
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_of_deleted_partitions_fit_and_tell_the_partition() {
-        let name = aside_dir_name("my-topic-12");
-        assert!(
-            name.starts_with("my-topic-12.") && name.ends_with("-delete"),
-            "{name}"
-        );
-        let long = aside_dir_name(&format!("{}-7", "t".repeat(249)));
-        assert!(long.len() <= NAME_MAX && long.contains("-7."), "{long}");
     }
 }

@@ -26,21 +26,18 @@ use std::sync::Arc;
 use reactor::File;
 
 use super::config::Durability;
-use super::fault::{DiskFault, FaultScope, is_shortage};
-use super::file_name::LEADER_EPOCH_CHECKPOINT;
-use super::flush::{Flush, FlushError};
-use super::flush_state::Taken;
+use super::fault::{DiskFault, FaultScope};
 use super::handle::{Inner, Log};
-use super::segment_write::SegmentWrite;
 use super::state::State;
-use super::synced_segments;
+use crate::format::{LEADER_EPOCH_CHECKPOINT, synced_segments};
 use crate::journal::Journal;
 use crate::planted::{self, Bug};
+use crate::segment::{Flush, FlushError, SegmentWrite, Taken, is_shortage};
 use types::{Offset, Timestamp};
 
 /// How a sync writes the batches that the segment file lacks.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
-enum WritePath {
+pub(super) enum WritePath {
     /// With O_DIRECT, if there are enough bytes.
     Direct,
     /// Through the page cache. For syncs of many logs at once, where each log has little to write.
@@ -48,7 +45,7 @@ enum WritePath {
 }
 
 /// Why a sync did not begin.
-enum NotBegun {
+pub(super) enum NotBegun {
     Offline,
     /// There is no room to write the tail to its segment. Its records are in the journal, or were never accepted.
     NoRoom,
@@ -56,7 +53,7 @@ enum NotBegun {
 
 impl State {
     /// Begins a sync of everything that is not on the disk yet.
-    fn begin_flush(&mut self, path: WritePath) -> Result<Flush, NotBegun> {
+    pub(super) fn begin_flush(&mut self, path: WritePath) -> Result<Flush, NotBegun> {
         if !self.is_in_service() {
             return Err(NotBegun::Offline);
         }
@@ -112,7 +109,7 @@ impl State {
 
     /// Returns the work of a sync that lacked a descriptor, or room for a small file. Nothing is lost: the next sync
     /// does it.
-    fn give_back(&mut self, flush: Flush) {
+    pub(super) fn give_back(&mut self, flush: Flush) {
         self.flush.give_back(Taken {
             closed: flush.closed,
             derived: flush.derived,
@@ -121,7 +118,7 @@ impl State {
         });
     }
 
-    fn finish_flush(&mut self, target: Offset, result: Result<(), FlushError>) {
+    pub(super) fn finish_flush(&mut self, target: Offset, result: Result<(), FlushError>) {
         match result {
             // A sync of the whole file system has failed meanwhile. It may have dropped these pages, and only its own
             // caller got the error.
@@ -139,7 +136,7 @@ impl State {
     }
 
     /// Tells the next start about the closed segments of a finished sync, before its records are acknowledged.
-    fn note_synced_segments(&self, flush: &Flush) {
+    pub(super) fn note_synced_segments(&self, flush: &Flush) {
         if flush.closed.is_empty() || !self.is_in_service() {
             return;
         }
@@ -321,14 +318,10 @@ const ROOM_RETRY: std::time::Duration = std::time::Duration::from_millis(100);
 /// Growth of a log after which its own sync writes recovery aids. Commits wait for that sync, so it writes them rarely.
 /// It must write some, because a log whose appends bypass the journal gets no checkpoint.
 const AIDED_BY_SYNC_BYTES: u64 = 16 << 20;
-/// Growth of a log after which a checkpoint writes recovery aids. A start may have to read this much of a log
-/// below its recovery point, header by header, which takes some ms. With aids at every checkpoint, 1,000 logs
-/// took 40 % of the processor: the file system searched for inodes that were not freed recently.
-const AIDED_BY_CHECKPOINT_BYTES: u64 = 4 << 20;
 
 /// Syncs until everything requested is on the disk. It is a task of its own, so that a dropped waiter does not cancel
 /// the sync for the others.
-async fn flush_loop(inner: Rc<Inner>) {
+pub(super) async fn flush_loop(inner: Rc<Inner>) {
     loop {
         let port = inner.state.borrow().journal.clone();
         // A backlog would keep its slot from the producers while it waits for its turns.
@@ -393,7 +386,7 @@ async fn sync_once(inner: &Rc<Inner>) -> bool {
 
 impl State {
     /// Ends a sync. Returns true if no other sync is wanted.
-    fn end_flush(&mut self) -> bool {
+    pub(super) fn end_flush(&mut self) -> bool {
         let is_online = self.check_online().is_ok();
         if self.is_switch_due() {
             self.flush.want_again();
@@ -454,94 +447,17 @@ impl Inner {
     }
 }
 
-/// The journal's checkpoint syncs many logs at once.
-impl Inner {
-    /// Whether the log syncs itself for a checkpoint. As one of many, it would write through the page cache, and take no
-    /// large batch until all are synced.
-    pub(crate) fn syncs_alone(&self) -> bool {
-        let state = self.state.borrow();
-        state.active.reused.is_some() || state.awaits_spare()
-    }
-
-    /// Starts a sync of the log's own. The future resolves when that has ended.
-    pub(crate) fn sync_alone(self: &Rc<Self>) -> impl Future<Output = ()> + use<> {
-        let log = Log { inner: self.clone() };
-        let end_offset = log.end_offset();
-        request(self, end_offset);
-        async move {
-            let has_ended =
-                |state: &State| state.flush.recovery_point() >= end_offset || !state.flush.is_running();
-            log.wait_until(has_ended).await;
-        }
-    }
-
-    /// Begins this log's part of a checkpoint. `None` if it syncs alone, its own sync is running, there is no room, or the
-    /// log is offline.
-    pub(crate) fn begin_checkpoint(&self) -> Option<Flush> {
-        if self.syncs_alone() || self.state.borrow().flush.is_running() {
-            return None;
-        }
-        let mut state = self.state.borrow_mut();
-        let log_bytes = state.size_bytes();
-        let State { flush, epochs, .. } = &mut *state;
-        flush.let_epochs_wait(epochs, log_bytes);
-        let mut flush = state.begin_flush(WritePath::PageCache).ok()?;
-        flush.aids = state.recovery_aids(AIDED_BY_CHECKPOINT_BYTES);
-        state.flush.note_checkpoint();
-        Some(flush)
-    }
-
-    /// `result` is that of all logs together: an error means that the disk failed. `flush` has an error of this log
-    /// alone.
-    pub(crate) fn finish_checkpoint(self: &Rc<Self>, mut flush: Flush, result: &Result<(), Arc<FlushError>>) {
-        let is_done = {
-            let mut state = self.state.borrow_mut();
-            match (result, flush.failure.take()) {
-                (Err(error), _) => {
-                    state.fail(error.operation, error.to_io());
-                }
-                (Ok(()), Some(error)) if error.passes() => state.give_back(flush),
-                (Ok(()), Some(error)) => state.finish_flush(flush.target, Err(error)),
-                (Ok(()), None) => {
-                    if let Some(aids) = &flush.aids {
-                        state.note_recovery_aids(aids);
-                    }
-                    state.finish_flush(flush.target, Ok(()));
-                    state.note_synced_segments(&flush);
-                    state.keep_recent();
-                }
-            }
-            state.end_flush()
-        };
-        self.report_cached();
-        self.synced.notify_waiters();
-        if !is_done {
-            reactor::spawn(flush_loop(self.clone())).detach();
-        }
-    }
-
-    pub(crate) fn oldest_sequence(&self) -> Option<u64> {
-        self.state.borrow().flush.oldest_sequence()
-    }
-
-    /// Whether [`Log::prepare_close`] has left files for the next checkpoint.
-    pub(crate) fn has_unsynced_close(&self) -> bool {
-        self.state.borrow().flush.has_unsynced_close()
-    }
-
-    pub(crate) fn note_clean(&self) {
-        self.state.borrow_mut().flush.note_clean();
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::rc::Rc;
 
-    use super::super::flush::failed;
     use super::*;
     use crate::batch::{BatchBuilder, Limits, Origin, validate};
-    use crate::log::{AppendContext, AppendError, LogConfig, OpenState, ReadError};
+    use crate::log::append::{AppendContext, AppendError};
+    use crate::log::config::LogConfig;
+    use crate::log::read::ReadError;
+    use crate::recovery::OpenState;
+    use crate::segment::failed;
     use types::LeaderEpoch;
 
     #[test]

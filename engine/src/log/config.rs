@@ -1,8 +1,9 @@
 //! The configuration of one partition, with Kafka's names, units and defaults.
 
-use super::tier::Tiering;
 use crate::batch::TimestampType;
 use crate::clock::Clock;
+use crate::recovery::RecoveryRules;
+use types::Timestamp;
 
 /// How old records are removed (`cleanup.policy`). Both ways may apply.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
@@ -131,4 +132,24 @@ impl LogConfig {
             self.segment_ms
         }
     }
+
+    pub(crate) fn recovery_rules(&self, now: Timestamp) -> RecoveryRules {
+        RecoveryRules {
+            index_interval_bytes: self.index_interval_bytes,
+            is_compacted: self.cleanup_policy.compact,
+            is_tiered: self.tiering.is_some(),
+            producer_id_expiration_ms: self.producer_id_expiration_ms,
+            now,
+            earliest: self.clock.earliest(now),
+        }
+    }
+}
+
+/// The settings of a log with `remote.storage.enable`. `-1` means "no limit".
+#[derive(Copy, Clone, Debug, PartialEq, Eq)]
+pub struct Tiering {
+    /// `local.retention.ms`, with -2 resolved.
+    pub local_retention_ms: i64,
+    /// `local.retention.bytes`, with -2 resolved.
+    pub local_retention_bytes: i64,
 }

@@ -5,15 +5,10 @@
 //! by time skip records, and makes retention delete them too early.
 
 use std::io;
-use std::path::Path;
 
-use super::offset_index::IndexEntry;
-use super::read_from::{Absent, ReadFrom};
-use super::segment::Segment;
 use super::state::State;
-use super::time_index::TimeEntry;
-use super::window::ScanError;
-use types::Timestamp;
+use crate::format::{IndexEntry, ScanError, TimeEntry};
+use crate::segment::{Absent, ReadFrom};
 
 impl State {
     /// Position at which a search in the active segment begins, according to an index entry. 0, which is always right,
@@ -57,41 +52,5 @@ impl State {
                 true
             })?;
         Ok(is_confirmed.then_some(entry.relative_offset))
-    }
-}
-
-impl Segment {
-    /// Whether the batch at the entry's offset also has the entry's timestamp.
-    pub(crate) fn confirms_time(
-        &mut self,
-        dir: &Path,
-        interval_bytes: u32,
-        entry: TimeEntry,
-    ) -> Result<bool, ScanError> {
-        let offset = self.base_offset.saturating_add(entry.relative_offset.into());
-        let found = self.find(dir, interval_bytes, offset, ReadFrom::Disk)?;
-        Ok(found.is_some_and(|batch| {
-            batch.header.base_offset() <= offset && batch.header.max_timestamp() == entry.timestamp
-        }))
-    }
-
-    /// Whether the batches confirm the last time index entry of a closed segment. The last batches must not
-    /// be younger than the entry: an index that lost its end looks complete.
-    pub(crate) fn confirms_largest(
-        &mut self,
-        dir: &Path,
-        interval_bytes: u32,
-        entry: TimeEntry,
-    ) -> Result<bool, ScanError> {
-        if !self.confirms_time(dir, interval_bytes, entry)? {
-            return Ok(false);
-        }
-        let position = self.floor_by_position(dir, interval_bytes, u64::MAX, ReadFrom::Disk)?;
-        let mut youngest = Timestamp::NONE;
-        self.find_from(dir, position, self.size_bytes, ReadFrom::Disk, |batch| {
-            youngest = youngest.max(batch.header.max_timestamp());
-            false
-        })?;
-        Ok(youngest <= entry.timestamp)
     }
 }

@@ -2,12 +2,8 @@
 //!
 //! Timeline otherwise: DeleteRecords is answered, and the broker is killed. The next start takes the log start from the
 //! checkpoint, and consumers get the deleted records again.
-//!
-//! The offset is in the name of an empty file, `ringlog-log-start-<offset>`. So it needs no block of a full disk, cannot be
-//! torn, and costs a start no read. A change is one rename and one fsync of the directory, whatever the number of partitions.
 
 use std::io;
-use std::path::{Path, PathBuf};
 
 use reactor::{File, OpenMode, disk};
 
@@ -16,9 +12,8 @@ use super::fault::DiskFault;
 use super::handle::Log;
 use super::state::State;
 use crate::planted::{self, Bug};
+use crate::recovery::log_start;
 use types::Offset;
-
-const PREFIX: &str = "ringlog-log-start-";
 
 /// How much of the log start is on the disk. Invariant: `offset` <= log start.
 #[derive(Debug)]
@@ -137,7 +132,7 @@ impl Drop for Syncing<'_> {
 impl State {
     /// Stores the log start before retention removes the segments below it. So a start can tell these from segments that have
     /// vanished. Without the name, it fetches them again.
-    pub(super) fn name_retained_start(&mut self) {
+    pub(crate) fn name_retained_start(&mut self) {
         if self.integrity.is_replicated
             && self.config.tiering.is_none()
             && let Err(error) = self.name_start(self.floor_segment(self.log_start).min(self.log_start))
@@ -147,10 +142,10 @@ impl State {
     }
 
     fn name_start(&mut self, start: Offset) -> io::Result<()> {
-        let new = path(&self.dir, start);
+        let new = log_start::path(&self.dir, start);
         let renamed = match self.durable_start.named {
             Some(named) if named >= start => return Ok(()),
-            Some(named) => disk::rename(&path(&self.dir, named), &new),
+            Some(named) => disk::rename(&log_start::path(&self.dir, named), &new),
             None => Err(io::ErrorKind::NotFound.into()),
         };
         match renamed {
@@ -162,26 +157,4 @@ impl State {
         self.durable_start.named = Some(start);
         Ok(())
     }
-}
-
-/// The log start in a file's name. `None` for other files.
-pub fn parse(name: &str) -> Option<Offset> {
-    let digits = name.strip_prefix(PREFIX)?;
-    let is_valid = digits.len() == 20 && digits.bytes().all(|byte| byte.is_ascii_digit());
-    digits.parse().ok().filter(|_| is_valid).map(Offset)
-}
-
-/// Lowers the stored log start of a log that was truncated below it, and syncs the change. Blocking.
-pub(super) fn lower_to(dir: &Path, start: Offset) -> io::Result<()> {
-    for entry in disk::read_dir(dir)? {
-        if parse(&entry.name).is_some_and(|named| named > start) {
-            disk::rename(&dir.join(&entry.name), &path(dir, start))?;
-            disk::sync_dir(dir)?;
-        }
-    }
-    Ok(())
-}
-
-fn path(dir: &Path, start: Offset) -> PathBuf {
-    dir.join(format!("{PREFIX}{:020}", start.0))
 }

@@ -3,7 +3,6 @@
 use std::io;
 use std::sync::Arc;
 
-use reactor::disk::FileError;
 use thiserror::Error;
 
 use types::Offset;
@@ -29,29 +28,6 @@ pub enum FaultScope {
     /// A file of this log is missing or unusable. The log can be opened again once [`super::Log::is_set_aside`] is
     /// true.
     Log,
-}
-
-/// Copies an error for several callers: `io::Error` cannot be cloned.
-pub(crate) fn copy_of(error: &io::Error) -> io::Error {
-    match error.raw_os_error() {
-        Some(code) => io::Error::from_raw_os_error(code),
-        None => io::Error::new(error.kind(), error.to_string()),
-    }
-}
-
-/// The disk is full, or the quota is used up. Retention, deletes or an operator may free space.
-pub fn is_disk_full(error: &io::Error) -> bool {
-    FileError::of(error) == FileError::Full
-}
-
-/// The disk or its file system failed.
-pub fn is_disk_failure(error: &io::Error) -> bool {
-    FileError::of(error) == FileError::Disk
-}
-
-/// Disk space, descriptors or memory are short for the moment. The caller tries again.
-pub(crate) fn is_shortage(error: &io::Error) -> bool {
-    FileError::of(error).passes()
 }
 
 impl DiskFault {

@@ -4,11 +4,9 @@
 use std::ops::Range;
 use std::path::PathBuf;
 
-use reactor::File;
-
-use super::epoch_cache::EpochCache;
+use crate::format::{EpochCache, may_epochs_wait};
 use crate::planted::{self, Bug};
-use crate::thresholds::{self, Guarded};
+use crate::segment::{ClosedSync, Taken};
 use types::{Offset, Timestamp};
 
 /// The data of a log that is not on the disk yet.
@@ -67,21 +65,6 @@ pub(crate) struct FlushState {
     is_asked_again: bool,
     /// The offsets of the active segment when the derived files of a close were written.
     close_prepared: Option<Range<Offset>>,
-}
-
-/// A segment closed since the last sync, and the files derived from it.
-#[derive(Debug)]
-pub(crate) struct ClosedSync {
-    pub(crate) log: File,
-    pub(crate) derived: Vec<PathBuf>,
-}
-
-/// The work of a sync besides the active segment.
-pub(crate) struct Taken {
-    pub(crate) closed: Vec<ClosedSync>,
-    pub(crate) derived: Vec<PathBuf>,
-    pub(crate) is_directory_dirty: bool,
-    pub(crate) are_epochs_dirty: bool,
 }
 
 impl FlushState {
@@ -149,7 +132,7 @@ impl FlushState {
         !std::mem::replace(&mut self.is_known_dirty, true)
     }
 
-    /// Notes a receipt in the journal that covers all appends below `end_offset`. Returns whether the journal
+    /// FlagFiles a receipt in the journal that covers all appends below `end_offset`. Returns whether the journal
     /// must add this log to its list.
     pub(crate) fn note_receipt(&mut self, sequence: u64, end_offset: Offset) -> bool {
         self.receipted = (end_offset, sequence);
@@ -435,22 +418,4 @@ impl FlushState {
     pub(crate) fn truncations(&self) -> u64 {
         self.truncations
     }
-}
-
-/// Size up to which a log needs no epoch checkpoint: a start reads all its headers in less than a ms. One more file for
-/// each of 1,000 logs took 50 ms of processor time in their first checkpoint. It took a second if as many files had
-/// just been deleted: ext4 skips inodes that were in use in the last five seconds one by one.
-const EPOCHS_READ_BYTES: u64 = 1 << 20;
-const EPOCHS_READ_BYTES_SIMULATED: u64 = 2 << 10;
-
-/// Whether a start can read the epochs of a log from a few headers, without an epoch checkpoint.
-pub(crate) fn may_epochs_wait(epochs: &EpochCache, log_bytes: u64, has_file: bool) -> bool {
-    if has_file || epochs.entries().len() > 1 {
-        return false;
-    }
-    let is_small = log_bytes < thresholds::pick(EPOCHS_READ_BYTES, EPOCHS_READ_BYTES_SIMULATED);
-    if !is_small {
-        thresholds::reached(Guarded::EpochsOfLargeLog);
-    }
-    is_small
 }

@@ -12,26 +12,27 @@ use uuid::Uuid;
 
 use super::append::{AppendContext, AppendError, Appended};
 use super::config::LogConfig;
-use super::fault::{DiskFault, is_disk_failure};
-use super::file_name::{FileKind, FileName, Suffix};
-use super::read::{Prefer, ReadError, ReadSlice, Span};
-use super::read_from::ReadFrom;
-use super::retention::Retained;
-use super::reuse::spares;
+use super::fault::DiskFault;
+use super::read::{Prefer, ReadError};
 use super::state::State;
 use super::time_lookup::TimestampOffset;
-use super::trash;
 use crate::batch::{self, BatchError, BatchInfo, InnerCheck, Limits, Origin, TimestampRule};
+use crate::cache::{ReadSlice, Span};
+use crate::format::{FileKind, FileName, Suffix};
 use crate::journal::Backlog;
 use crate::planted::{self, Bug};
+use crate::segment::{ReadFrom, is_disk_failure};
 use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 /// One partition's log. Cheap to clone; all clones share the same log. Belongs to one shard: not `Send`.
 ///
 /// Contract with the shard:
 /// - call [`Log::append`] in the order that the records must have, then await [`Log::commit`] before answering;
+
 /// - after a commit, call [`Log::set_high_watermark`]: the log never moves it by itself;
+
 /// - call [`Log::maintain`] about every second, [`Log::apply_retention`] and [`Log::compact`] less often;
+
 /// - before the process ends, call [`Log::close`], so that the next start need not read the log.
 #[derive(Clone)]
 pub struct Log {
@@ -358,61 +359,6 @@ impl Log {
         Ok(state.log_start)
     }
 
-    /// Removes segments that lie before log start, exceed the size limit or are too old. If `is_pending`, call again
-    /// after [`Log::next_sync`].
-    pub fn apply_retention(&self, now: Timestamp) -> Result<Retained, ReadError> {
-        let (retained, paths, delay_ms) = {
-            let mut state = self.inner.state.borrow_mut();
-            state.check_online()?;
-            let log_start = state.log_start;
-            let retained = state.retain(now);
-            // A disk error in the roll takes the log offline.
-            state.check_online()?;
-            let (retained, removed) = retained.map_err(|error| state.read_error(log_start, error))?;
-            if !removed.is_empty() {
-                state.name_retained_start();
-            }
-            let mut paths = Vec::new();
-            for (segment, may_be_reused) in &removed {
-                match trash::discard(&state.dir, segment) {
-                    Ok(mut discarded) => {
-                        if *may_be_reused {
-                            let log = trash::deleted_path(&state.dir, segment, FileKind::Log);
-                            for log in discarded.extract_if(.., |path| *path == log) {
-                                spares::offer_later(&self.inner, log, state.config.file_delete_delay_ms);
-                            }
-                        }
-                        paths.extend(discarded);
-                    }
-                    Err(error) if is_disk_failure(&error) => {
-                        return Err(state.fail("rename deleted segment", error).into());
-                    }
-                    // The segment no longer belongs to the log, whatever its files are called.
-                    Err(error) => {
-                        tracing::warn!(partition = %state.partition, segment = %segment.base_offset, %error,
-                            "files of a deleted segment stay until the next start");
-                    }
-                }
-                paths.extend(state.discard_snapshot(segment.base_offset));
-            }
-            (retained, paths, state.config.file_delete_delay_ms)
-        };
-        trash::unlink_later(paths, delay_ms);
-        if retained.is_pending {
-            self.request_flush();
-        }
-        Ok(retained)
-    }
-
-    /// When the next segment expires by age, for [`Log::apply_retention`] to remove. `None`: never.
-    pub fn next_expiry(&self) -> Result<Option<Timestamp>, ReadError> {
-        let mut state = self.inner.state.borrow_mut();
-        let log_start = state.log_start;
-        state
-            .next_expiry()
-            .map_err(|error| state.read_error(log_start, error))
-    }
-
     /// Closes the active segment if it is older than `segment.ms`. Returns whether it did.
     pub fn roll_if_due(&self, now: Timestamp) -> Result<bool, DiskFault> {
         let mut state = self.inner.state.borrow_mut();
@@ -573,10 +519,10 @@ impl Inner {
     pub(super) fn tell_journal(self: &Rc<Self>, state: &mut State) {
         let Some(port) = &state.journal else { return };
         if std::mem::take(&mut state.follow_ups.is_newly_dirty) {
-            port.journal.note_dirty(Rc::downgrade(self));
+            port.journal.note_dirty(Rc::<Inner>::downgrade(self));
         }
-        if std::mem::take(&mut state.follow_ups.is_newly_unsettled) {
-            port.journal.note_unsettled(Rc::downgrade(self));
+        if std::mem::take(&mut state.follow_ups.is_newly_unwritten) {
+            port.journal.note_unwritten(Rc::<Inner>::downgrade(self));
         }
     }
 }
@@ -587,7 +533,7 @@ impl State {
         if !self.snapshots.remove_unless_newest(offset) {
             return None;
         }
-        let path = FileName::new(offset, FileKind::ProducerSnapshot, Suffix::Live).in_dir(&self.dir);
+        let path = FileKind::ProducerSnapshot.path(&self.dir, offset);
         let gone = FileName::new(offset, FileKind::ProducerSnapshot, Suffix::Deleted).in_dir(&self.dir);
         reactor::disk::rename(&path, &gone).ok().map(|()| gone)
     }

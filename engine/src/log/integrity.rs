@@ -9,17 +9,15 @@ use std::io;
 use std::ops::Range;
 
 use bytes::Bytes;
-use reactor::disk;
+use reactor::{File, OpenMode, disk};
 
-use super::damage::{Damage, DamageAt};
-use super::file_name::FileKind;
 use super::handle::Log;
-use super::notes::Notes;
-use super::scrub::Quarantine;
-use super::slice_check::FailedCheck;
 use super::state::State;
 use crate::batch::BatchBuilder;
+use crate::format::{Damage, DamageAt, FileKind, Quarantine};
 use crate::planted::{self, Bug};
+use crate::recovery::{FlagFiles, HAS_GAPS, REFETCH, SEAMLESS_FROM, TORN};
+use crate::segment::FailedCheck;
 use types::{LeaderEpoch, Offset, Timestamp};
 
 /// A segment that was verified within this time is not verified again for a failed read. So a reader that fails again and again keeps the
@@ -28,26 +26,26 @@ const VERIFIED_FOR_MS: i64 = 10_000;
 
 #[derive(Debug)]
 pub(crate) struct Integrity {
-    pub(super) is_replicated: bool,
-    pub(super) notes: Notes,
+    pub(crate) is_replicated: bool,
+    pub(super) flag_files: FlagFiles,
     /// A repair needs the log, so the scrubber gives way.
-    pub(super) is_scrub_paused: bool,
+    pub(crate) is_scrub_paused: bool,
     /// Recovery has read the producers and the aborted transactions around a bad range. They may lack what that range had.
-    pub(super) has_skipped_damage: bool,
+    pub(crate) has_skipped_damage: bool,
     pub(super) failed_check: FailedCheck,
     /// An offset at which a read has failed. Its segment is verified next.
-    pub(super) suspect: Option<Offset>,
+    pub(crate) suspect: Option<Offset>,
     /// The first batch whose leader epoch differs from the log's epochs.
     false_epoch: Option<Offset>,
     /// The id of the active segment, and when it was verified.
-    pub(super) active_verified: Option<(u64, Timestamp)>,
+    pub(crate) active_verified: Option<(u64, Timestamp)>,
 }
 
 impl Integrity {
-    pub(super) fn new(notes: Notes, has_skipped_damage: bool) -> Integrity {
+    pub(super) fn new(flag_files: FlagFiles, has_skipped_damage: bool) -> Integrity {
         Integrity {
             is_replicated: false,
-            notes,
+            flag_files,
             is_scrub_paused: false,
             has_skipped_damage,
             failed_check: FailedCheck::default(),
@@ -184,13 +182,13 @@ impl Log {
 }
 
 impl State {
-    pub(super) fn expects_no_gaps(&self) -> bool {
+    pub(crate) fn expects_no_gaps(&self) -> bool {
         let was_compacted = self
             .compaction
             .cleaned_to
             .is_some_and(|cleaned| cleaned > self.local_start);
         self.integrity.is_replicated
-            && !(self.config.cleanup_policy.compact || was_compacted || self.integrity.notes.has_gaps)
+            && !(self.config.cleanup_policy.compact || was_compacted || self.integrity.flag_files.has_gaps)
             && !planted::is(Bug::GapsNotChecked)
     }
 
@@ -209,7 +207,7 @@ impl State {
         })
     }
 
-    pub(super) fn accept_gaps(&mut self) {
+    pub(crate) fn accept_gaps(&mut self) {
         self.note_gaps();
         let mut ranges = self.quarantines.values().flat_map(Quarantine::ranges);
         if let Some(last) = ranges.rfind(|range| range.is_gap()).copied() {
@@ -251,7 +249,7 @@ impl State {
         self.integrity.false_epoch = offset.filter(|offset| *offset < self.end_offset);
     }
 
-    pub(super) fn note_false_epoch(&mut self, offset: Offset) {
+    pub(crate) fn note_false_epoch(&mut self, offset: Offset) {
         if self.false_epoch().is_none_or(|known| offset < known) {
             tracing::error!(partition = %self.partition, %offset, "the leader epoch of a batch contradicts the log's epochs");
             self.integrity.false_epoch = Some(offset);
@@ -259,13 +257,78 @@ impl State {
     }
 
     /// Takes a replicated log offline if the file of one of its segments has vanished. Opening it again finds what is lost.
-    pub(super) fn fail_if_vanished(&mut self, segment_id: u64) {
+    pub(crate) fn fail_if_vanished(&mut self, segment_id: u64) {
         let path = (self.closed.values().chain([&self.active.segment]))
             .find(|segment| segment.id == segment_id)
             .map(|segment| segment.path(&self.dir, FileKind::Log));
         let is_changing = self.flush.is_truncating() || !self.is_in_service();
         if self.integrity.is_replicated && !is_changing && path.is_some_and(|path| !disk::exists(&path)) {
             self.fail("verify segment", io::ErrorKind::NotFound.into());
+        }
+    }
+}
+
+impl Log {
+    /// Whether recovery has truncated bytes that may have been acknowledged records, and the replica was not in sync since.
+    pub fn is_torn(&self) -> bool {
+        self.inner.state.borrow().integrity.flag_files.is_torn
+    }
+
+    pub fn set_torn(&self, is_torn: bool) {
+        let mut state = self.inner.state.borrow_mut();
+        if std::mem::replace(&mut state.integrity.flag_files.is_torn, is_torn) != is_torn {
+            state.set_note(TORN, is_torn);
+        }
+    }
+
+    /// Offsets that the log lacks or has wrong, although neither its end nor a quarantine shows that.
+    pub fn pending_refetch(&self) -> Option<Range<Offset>> {
+        self.inner.state.borrow().integrity.flag_files.refetch.clone()
+    }
+
+    /// The change is on stable storage when the future resolves, unless the disk refuses it.
+    pub async fn set_pending_refetch(&self, offsets: Option<Range<Offset>>) {
+        let dir = {
+            let mut state = self.inner.state.borrow_mut();
+            let before = std::mem::replace(&mut state.integrity.flag_files.refetch, offsets.clone());
+            if before == offsets {
+                return;
+            }
+            for (offsets, exists) in [(offsets, true), (before, false)] {
+                if let Some(Range { start, end }) = offsets {
+                    state.set_note(&format!("{REFETCH}{start}-{end}"), exists);
+                }
+            }
+            state.dir.clone()
+        };
+        if let Err(error) = reactor::background(move || disk::sync_dir(&dir)).await {
+            self.inner.state.borrow_mut().refuse("sync directory", error);
+        }
+    }
+}
+
+impl State {
+    pub(super) fn note_gaps(&mut self) {
+        self.integrity.flag_files.has_gaps = true;
+        self.set_note(HAS_GAPS, true);
+    }
+
+    pub(super) fn note_seamless_from(&mut self, from: Offset) {
+        self.set_note(&format!("{SEAMLESS_FROM}{from}"), true);
+        if let Some(before) = self.integrity.flag_files.seamless_from.replace(from) {
+            self.set_note(&format!("{SEAMLESS_FROM}{before}"), false);
+        }
+    }
+
+    /// Does not sync the directory. A note that cannot be written holds until the log closes.
+    fn set_note(&self, name: &str, exists: bool) {
+        let path = self.dir.join(name);
+        let done = match exists {
+            true => File::open(&path, OpenMode::Create).map(drop),
+            false => disk::remove_file(&path),
+        };
+        if let Some(error) = done.err().filter(|error| error.kind() != io::ErrorKind::NotFound) {
+            tracing::warn!(path = %path.display(), %error, "cannot change a note about damage");
         }
     }
 }

@@ -6,19 +6,18 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use super::closed_segments::ClosedSegments;
-use super::compaction::Progress;
 use super::config::LogConfig;
 use super::durable_start::DurableStart;
 use super::flush_state::FlushState;
 use super::handle::Log;
+use super::integrity::Integrity;
+use super::progress::{CompactionProgress, Tier};
 use super::read::ReadMemos;
-use super::recovery::{self, Loaded, OpenError, OpenState, RecoveryReport, RecoveryRules};
-use super::segment::Segment;
-use super::snapshots::Snapshots;
 use super::state::{ActiveSegment, JournalPort, State};
-use super::tier::Tier;
 use crate::journal::Journal;
+use crate::producers::Snapshots;
+use crate::recovery::{self, Loaded, OpenState, RecoveryReport};
+use crate::segment::{ClosedSegments, Found, OpenError, Segment};
 use types::{Offset, PartitionId, Timestamp, TopicIdPartition};
 
 impl Log {
@@ -39,7 +38,7 @@ impl Log {
         let now = State::now();
         let name = dir.file_name().and_then(|name| name.to_str()).unwrap_or("?");
         let partition: Arc<str> = Arc::from(name);
-        let rules = RecoveryRules::of(&config, now);
+        let rules = config.recovery_rules(now);
         let loaded = {
             let (dir, partition) = (dir.to_owned(), partition.clone());
             reactor::background(move || recovery::load(&dir, &partition, start, rules)).await?
@@ -91,7 +90,7 @@ pub(super) struct Identity {
 impl Identity {
     pub(super) fn state_of(self, loaded: Loaded, now: Timestamp) -> State {
         let mut next_segment_id = self.segment_ids_used;
-        let mut segment = |found: &recovery::Found| {
+        let mut segment = |found: &Found| {
             next_segment_id += 1;
             Segment::new(next_segment_id, found.base_offset, found.size_bytes)
         };
@@ -135,10 +134,12 @@ impl Identity {
             is_doomed: false,
             is_short_of_room: false,
             memos: ReadMemos::default(),
-            compaction: Progress::at(self.cleaned_to.filter(|cleaned| *cleaned <= loaded.end_offset)),
+            compaction: CompactionProgress::at(
+                self.cleaned_to.filter(|cleaned| *cleaned <= loaded.end_offset),
+            ),
             transactions: loaded.transactions,
             quarantines: loaded.quarantines,
-            integrity: loaded.integrity,
+            integrity: Integrity::new(loaded.flag_files, loaded.has_skipped_damage),
             next_segment_id,
             spares: Default::default(),
         };

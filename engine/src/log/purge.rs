@@ -1,60 +1,13 @@
-//! Purges: compactions that have removed expired tombstones or transaction markers.
-//!
-//! A replica that ends before a purged record never gets it. It would keep the deleted value, or end an aborted transaction with the
-//! producer's next commit. So a log remembers its last purge, and a follower that has missed it copies the whole log again
-//! (invariant 22). An empty file in the partition's directory has the purge in its name.
+//! Keeps a follower's copy in step with the [purges](Purge) of its leader.
 
-use std::io;
-use std::path::{Path, PathBuf};
-
-use reactor::{File, OpenMode, disk};
+use reactor::disk;
 
 use super::fault::DiskFault;
 use super::handle::Log;
 use super::state::State;
 use super::truncate::TruncateError;
-use crate::planted::{self, Bug};
+use crate::recovery::Purge;
 use types::Offset;
-
-const PREFIX: &str = "ringlog-purged-";
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Purge {
-    /// All purged records were below this offset, also those of earlier purges. In a copy that is under way, it lies beyond the end of
-    /// the log: the copy has no value that a tombstone below this offset deletes.
-    pub below: Offset,
-    /// A random number. A follower with its leader's id has begun its copy after the purge. The offset cannot show that: a marker
-    /// stays as long as its transaction has records, so a later purge may remove an earlier record.
-    pub id: u64,
-}
-
-/// Whether a compaction removes expired tombstones and markers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Purging {
-    Allowed,
-    Postponed,
-}
-
-impl Purge {
-    pub(super) fn parse(name: &str) -> Option<Purge> {
-        let (below, id) = name.strip_prefix(PREFIX)?.split_once('-')?;
-        let purge = Purge {
-            below: Offset(below.parse().ok()?),
-            id: id.parse().ok()?,
-        };
-        (!planted::is(Bug::PurgeForgotten)).then_some(purge)
-    }
-
-    /// Blocks until the file is on stable storage.
-    pub(super) fn store(self, dir: &Path) -> io::Result<()> {
-        File::open(&self.path(dir), OpenMode::Create)?;
-        disk::sync_dir(dir)
-    }
-
-    fn path(self, dir: &Path) -> PathBuf {
-        dir.join(format!("{PREFIX}{}-{}", self.below, self.id))
-    }
-}
 
 impl Log {
     /// The last purge of this log, or of the log from which it was copied.
@@ -114,7 +67,7 @@ impl Log {
     async fn store_purge(&self, purge: Purge) -> Result<(), DiskFault> {
         let (dir, earlier) = (
             self.dir(),
-            self.inner.state.borrow().integrity.notes.purges.clone(),
+            self.inner.state.borrow().integrity.flag_files.purges.clone(),
         );
         let stored = reactor::background(move || {
             purge.store(&dir)?;
@@ -126,7 +79,7 @@ impl Log {
         .await;
         let mut state = self.inner.state.borrow_mut();
         stored.map_err(|error| state.refuse("store purge", error))?;
-        state.integrity.notes.purges = vec![purge];
+        state.integrity.flag_files.purges = vec![purge];
         Ok(())
     }
 }
@@ -134,8 +87,8 @@ impl Log {
 impl State {
     /// A crash can leave several files, in an unknown order. Together they count as a new purge.
     #[inline]
-    pub(super) fn last_purge(&self) -> Option<Purge> {
-        let purges = self.integrity.notes.purges.iter().copied();
+    pub(crate) fn last_purge(&self) -> Option<Purge> {
+        let purges = self.integrity.flag_files.purges.iter().copied();
         purges.reduce(|one, other| Purge {
             below: one.below.max(other.below),
             id: one.id.wrapping_add(other.id),
@@ -143,8 +96,8 @@ impl State {
     }
 
     /// Call it after [`Purge::store`], for a compaction of this log. Its offset is not below those of earlier purges.
-    pub(super) fn replace_purge(&mut self, purge: Purge) {
-        for earlier in std::mem::replace(&mut self.integrity.notes.purges, vec![purge]) {
+    pub(crate) fn replace_purge(&mut self, purge: Purge) {
+        for earlier in std::mem::replace(&mut self.integrity.flag_files.purges, vec![purge]) {
             if earlier != purge {
                 // A file that stays costs at most one needless copy.
                 let _best_effort = disk::remove_file(&earlier.path(&self.dir));

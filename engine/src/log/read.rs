@@ -14,56 +14,14 @@
 use std::io;
 use std::sync::Arc;
 
-use reactor::SendChunk;
 use thiserror::Error;
 
-use super::damage::DamageAt;
 use super::fault::DiskFault;
-use super::offset_index::relative;
-use super::read_from::{Absent, ReadFrom, Within};
-use super::slice_check::FileSlice;
 use super::state::State;
-use super::window::{BatchAt, SCAN_BYTES, ScanError, Window};
+use crate::cache::{ReadSlice, Span};
+use crate::format::{BatchAt, DamageAt, SCAN_BYTES, ScanError, Window, relative};
+use crate::segment::{Absent, FileSlice, ReadFrom, Within};
 use types::Offset;
-
-/// Whole, consecutive batches.
-#[derive(Clone, Debug)]
-pub struct ReadSlice {
-    /// At most one slice of one segment, then batches of the tail cache. Empty if there is nothing to read.
-    pub pieces: Vec<SendChunk>,
-    pub bytes: u32,
-    /// Offset at which the next read continues.
-    pub next_offset: Offset,
-}
-
-impl ReadSlice {
-    pub(super) fn empty(from: Offset) -> ReadSlice {
-        ReadSlice {
-            pieces: Vec::new(),
-            bytes: 0,
-            next_offset: from,
-        }
-    }
-}
-
-/// The range that a reader requests.
-#[derive(Copy, Clone, Debug)]
-pub(crate) struct Span {
-    /// The first offset to read. The first batch may begin earlier.
-    pub(crate) from: Offset,
-    pub(crate) max_bytes: u32,
-    /// All returned batches end below this offset.
-    pub(crate) below: Offset,
-    /// Return the first batch even if it alone is larger than `max_bytes`.
-    pub(crate) at_least_one: bool,
-}
-
-impl Span {
-    /// Whether an answer may have `bytes` bytes.
-    pub(crate) fn allows(&self, bytes: u64, is_first: bool) -> bool {
-        bytes <= u64::from(self.max_bytes) || (is_first && self.at_least_one)
-    }
-}
 
 /// Where a reader gets the batches that are both in memory and in a segment's file.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
@@ -126,6 +84,7 @@ struct Memo {
 
 /// Readers remembered per log. Each read of a further consumer costs an index search.
 const MEMOS_MAX: usize = 8;
+
 /// From further away, an index search costs fewer reads than a walk over the headers.
 const NEAR_END_BYTES: u64 = 64 << 10;
 
@@ -370,7 +329,7 @@ impl State {
             .map_or(0, |segment| segment.size_bytes)
     }
 
-    pub(super) fn segment_id(&self, base_offset: Offset) -> Option<u64> {
+    pub(crate) fn segment_id(&self, base_offset: Offset) -> Option<u64> {
         if base_offset == self.active.segment.base_offset {
             return Some(self.active.segment.id);
         }

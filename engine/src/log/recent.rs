@@ -5,14 +5,13 @@
 use std::ops::Range;
 use std::rc::Rc;
 
-use types::Offset;
-
 use super::config::Durability;
 use super::handle::{Inner, Log};
-use super::readers::{AbsentConsumer, Claim, ReaderId};
-use super::record_cache::{CHUNKS_PER_TURN, CacheShare, Kept, RecordCache};
-use super::segment_write::CachedPiece;
 use super::state::State;
+use crate::cache::{
+    AbsentConsumer, CHUNKS_PER_TURN, CacheShare, CachedLog, CachedPiece, Claim, Kept, ReaderId, RecordCache,
+};
+use types::Offset;
 
 /// The batches of a log's tail that the record cache keeps.
 #[derive(Debug, Default)]
@@ -118,7 +117,7 @@ impl State {
     }
 
     /// Drops all written batches, and returns their room to the record cache.
-    pub(super) fn leave_cache(&mut self) {
+    pub(crate) fn leave_cache(&mut self) {
         self.cached = Cached::default();
         self.active.tail.leave_cache().free();
     }
@@ -183,12 +182,25 @@ impl Inner {
             .tail
             .first_unwritten_offset()
             .unwrap_or(state.end_offset);
-        let share = state.cached.share.get_or_insert_with(|| cache.share(self));
+        let share = state
+            .cached
+            .share
+            .get_or_insert_with(|| cache.share(Rc::<Inner>::downgrade(self)));
         let now = reactor::now();
         share.push(now, kept, end_offset);
         state.readers.note_write(now, end_offset, kept.bytes);
         state.drop_passed_chunks();
         drop(state);
         cache.make_room();
+    }
+}
+
+impl CachedLog for Inner {
+    fn drop_oldest_chunk(&self) {
+        self.state.borrow_mut().drop_oldest_chunk();
+    }
+
+    fn drop_unclaimed_chunk(&self) -> bool {
+        self.state.borrow_mut().drop_unclaimed_chunk()
     }
 }

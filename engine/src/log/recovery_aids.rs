@@ -2,11 +2,10 @@
 //! that point, and the active segment's indexes so far. Written only every few MiB of a log, because files cost more
 //! than reading headers.
 
-use super::file_name::{FileKind, FileName, Suffix};
-use super::flush::RecoveryAids;
-use super::producer_snapshot;
 use super::state::State;
-use super::{offset_index, time_index};
+use crate::format::{FileKind, offset_index, time_index};
+use crate::producers::producer_snapshot;
+use crate::segment::RecoveryAids;
 use types::Offset;
 
 /// Between two snapshots, a log grows by at least this many times their size. Each one repeats all producers that have not expired.
@@ -81,6 +80,6 @@ impl State {
     }
 
     fn snapshot_path(&self, offset: Offset) -> std::path::PathBuf {
-        FileName::new(offset, FileKind::ProducerSnapshot, Suffix::Live).in_dir(&self.dir)
+        FileKind::ProducerSnapshot.path(&self.dir, offset)
     }
 }

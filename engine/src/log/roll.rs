@@ -6,16 +6,13 @@ use std::path::Path;
 use reactor::{File, OpenMode};
 
 use super::config::LogConfig;
-use super::fault::{DiskFault, is_disk_failure};
-use super::file_name::{FileKind, FileName, Suffix};
-use super::flush_state::ClosedSync;
+use super::fault::DiskFault;
 use super::handle::Log;
-use super::offset_index::relative;
-use super::producer_snapshot;
-use super::segment::{Segment, write_whole};
-use super::segment_index::SegmentIndex;
 use super::state::{ActiveSegment, State};
+use crate::format::{FileKind, SegmentIndex, relative};
 use crate::planted::{self, Bug};
+use crate::producers::producer_snapshot;
+use crate::segment::{ClosedSync, Segment, is_disk_failure, write_whole};
 use types::{Offset, Timestamp};
 
 /// During a direct write, a segment of this size is due to close, although `segment.bytes` may be higher. The room up to
@@ -55,7 +52,10 @@ impl State {
         let end_bytes = segment.size_bytes + batch_bytes;
         // positions in the index have 31 bits
         let has_no_place = end_bytes > i32::MAX as u64
-            || self.active.index.is_full(&self.config)
+            || self
+                .active
+                .index
+                .is_full(self.config.segment_index_bytes as usize)
             || relative(segment.base_offset, last_offset).is_none();
         let is_full = has_no_place || end_bytes > u64::from(self.config.segment_bytes);
         let is_old = segment.size_bytes > 0 && self.waited_ms(max_timestamp, now) > self.roll_after_ms();
@@ -248,7 +248,7 @@ impl State {
         let earliest = self.config.clock.earliest(State::now());
         self.producers
             .expire(earliest, self.config.producer_id_expiration_ms);
-        let path = FileName::new(offset, FileKind::ProducerSnapshot, Suffix::Live).in_dir(&self.dir);
+        let path = FileKind::ProducerSnapshot.path(&self.dir, offset);
         let bytes = if planted::is(Bug::ProducersLostOnRoll) {
             producer_snapshot::encode(&Default::default(), i64::MAX)
         } else {
@@ -284,7 +284,7 @@ pub(super) fn with_excess(bytes: u64) -> u64 {
 }
 
 /// A random part of `segment.jitter.ms`, which is limited to `segment.ms`: otherwise, segments would be closed at once.
-pub(crate) fn jitter_ms(config: &LogConfig) -> i64 {
+pub(super) fn jitter_ms(config: &LogConfig) -> i64 {
     match u64::try_from(config.segment_jitter_ms.min(config.segment_ms)) {
         Ok(max_ms) if max_ms > 0 => (reactor::random_u64() % max_ms) as i64,
         _ => 0,

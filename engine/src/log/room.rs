@@ -5,12 +5,16 @@ use super::state::State;
 
 /// Smallest allocation ahead, and the size at which a segment starts to allocate. Idle partitions reserve nothing.
 const ALLOCATE_MIN_BYTES: u64 = 1 << 20;
+
 /// Largest allocation ahead. It takes 23 us on ext4.
 const ALLOCATE_MAX_BYTES: u64 = 64 << 20;
+
 /// Free disk space that producers leave to the broker itself. A guess: some thousand checkpoints and metadata changes.
 const ROOM_KEPT_BYTES: u64 = 16 << 20;
+
 /// Growth of a log between two checks of the free disk space (2 us each). While space is short, every batch checks.
 const ROOM_CHECK_BYTES: u64 = 256 << 10;
+
 /// Blocks are reserved only if this many such reservations fit on the disk. A guess.
 const ROOM_FACTOR: u64 = 16;
 

@@ -11,25 +11,29 @@ use types::Offset;
 
 impl State {
     /// Whether a batch must end at `boundary`, which is the base offset of a segment.
-    pub(super) fn is_seamless_at(&self, boundary: Offset) -> bool {
+    pub(crate) fn is_seamless_at(&self, boundary: Offset) -> bool {
         self.integrity.is_replicated
             && self
                 .integrity
-                .notes
+                .flag_files
                 .seamless_from
                 .is_some_and(|from| boundary >= from)
             && !planted::is(Bug::LostSegmentTakenForCompaction)
     }
 
     /// Records whether the batches of a closed segment reach the next segment, and extends the note as far as possible.
-    pub(super) fn note_segment_end(&mut self, base_offset: Offset, reaches_next: bool) {
+    pub(crate) fn note_segment_end(&mut self, base_offset: Offset, reaches_next: bool) {
         if let Some(segment) = self.closed.get_mut(&base_offset) {
             segment.reaches_next = reaches_next;
         }
         if !(self.integrity.is_replicated && self.config.cleanup_policy.compact) {
             return;
         }
-        let noted = self.integrity.notes.seamless_from.unwrap_or(Offset(i64::MAX));
+        let noted = self
+            .integrity
+            .flag_files
+            .seamless_from
+            .unwrap_or(Offset(i64::MAX));
         let earlier = self.closed.range(..noted).rev();
         let lowest = earlier
             .map(|(base_offset, segment)| (self.end_of_closed(*base_offset), segment.reaches_next))
@@ -45,7 +49,7 @@ impl State {
     pub(super) fn accept_gap_before(&mut self, boundary: Offset) {
         if self
             .integrity
-            .notes
+            .flag_files
             .seamless_from
             .is_some_and(|from| boundary >= from)
         {

@@ -7,14 +7,13 @@
 
 use std::time::Duration;
 
-use super::disk_load::WriteSlot;
 use super::handle::Inner;
-use super::route_trial::CommitKind;
 use super::state::State;
-use crate::journal::Journal;
+use crate::journal::{CommitKind, Journal, WriteSlot};
 
 /// A sync of this many bytes gains nothing from more: the disk of docs/reference/performance.md is as fast with 320 KiB.
 const GATHERED_BYTES_MAX: u64 = 512 << 10;
+
 /// A log waits this part of the time that the last sync took. Its producer may itself be waiting for the next one: with the whole
 /// time, six logs got 12 % less from a cloud disk, and so they did without a wait.
 const WAITED_PART: u32 = 4;

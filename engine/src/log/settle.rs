@@ -2,17 +2,13 @@
 //! write that the next sync runs.
 
 use std::io;
-use std::rc::Rc;
 
 use reactor::disk::PIECE_BYTES;
 use reactor::{BLOCK_BYTES, Task};
 
-use super::fault::is_shortage;
-use super::handle::Inner;
-use super::reuse;
-use super::segment_write::SegmentWrite;
 use super::state::{JournalPort, State};
 use crate::planted::{self, Bug};
+use crate::segment::{SegmentWrite, end_mark_bytes};
 use crate::thresholds::{self, Guarded};
 
 /// Batches in one write: half of the kernel's limit.
@@ -20,6 +16,7 @@ const SLICES_MAX: usize = 512;
 
 /// Written bytes of one log after which the disk is asked to store them.
 const WRITEBACK_BYTES: u64 = PIECE_BYTES;
+
 /// With this many, the log no longer waits for its turn at the disk.
 const WRITEBACK_DUE_BYTES: u64 = 4 * PIECE_BYTES;
 
@@ -27,6 +24,7 @@ const WRITEBACK_DUE_BYTES: u64 = 4 * PIECE_BYTES;
 /// than four of 64 KiB.
 const WRITE_BEHIND_BYTES: u64 = 256 << 10;
 const WRITE_BEHIND_BYTES_SIMULATED: u64 = 2 << 10;
+
 /// Waiting bytes at which a log requests a sync, which writes them directly. Larger: fewer syncs, more memory.
 const DIRECT_BEHIND_BYTES: u64 = 512 << 10;
 const DIRECT_BEHIND_BYTES_SIMULATED: u64 = 4 << 10;
@@ -148,7 +146,7 @@ impl State {
             let last_block = tail.last_block();
             let position = tail.written() - last_block.len() as u64;
             let on_disk_to = match self.active.reused {
-                Some(_) => tail.written() + bytes + reuse::end_mark_bytes() as u64,
+                Some(_) => tail.written() + bytes + end_mark_bytes() as u64,
                 None if last_block.is_empty() => 0,
                 None => tail.written(),
             };
@@ -173,13 +171,13 @@ impl State {
 impl State {
     /// Whether a busy log leaves its tail for the next direct write. A write through the page cache in between would
     /// make the direct write wait for the write-back of its first block.
-    fn waits_for_direct_write(&self) -> bool {
+    pub(super) fn waits_for_direct_write(&self) -> bool {
         let is_direct = self.active.tail.is_past_page_cache() || self.active.reused.is_some();
         (is_direct || self.awaits_spare()) && self.may_leave_tail_to_sync()
     }
 
     /// Whether the tail stays in memory until the checkpoint ends. Its sync would otherwise find new dirty pages.
-    fn waits_for_checkpoint(&self) -> bool {
+    pub(super) fn waits_for_checkpoint(&self) -> bool {
         self.flush.is_in_checkpoint() && self.has_tail_budget()
     }
 
@@ -207,58 +205,5 @@ impl State {
             return;
         }
         self.active.handed_to_disk = to;
-    }
-}
-
-impl Inner {
-    /// The journal calls this when it is the log's turn. Writes the bytes that the file lacks. If the log is idle and its
-    /// file has everything, drops the tail, unless the record cache keeps it.
-    pub(crate) fn settle_in_turn(self: &Rc<Self>) {
-        let port = {
-            let mut state = self.state.borrow_mut();
-            state.active.tail.is_queued = false;
-            if state.fault.is_some() {
-                if !state.is_stranded() {
-                    state.leave_journal(); // its bytes will never be written, so they no longer count
-                }
-                return;
-            }
-            let is_idle = state.active.tail.is_idle();
-            if is_idle && state.active.tail.unwritten_bytes() == 0 {
-                if state.active.reused.is_none() {
-                    state.active.tail.forget_last_write();
-                }
-                if state.active.tail.is_cached() {
-                    state.keep_recent();
-                } else {
-                    state.active.tail.clear_written();
-                }
-                drop(state);
-                self.report_cached();
-                return;
-            }
-            let settled = match !is_idle && state.waits_for_direct_write() || state.waits_for_checkpoint() {
-                true => Ok(()),
-                false => state.settle(),
-            };
-            match settled {
-                Ok(()) => state.keep_recent(),
-                // The batches stay in memory and in the journal. Meanwhile, the log rejects producers.
-                Err(error) if is_shortage(&error) => state.is_short_of_room = true,
-                Err(error) => {
-                    state.fail("write segment", error);
-                    if !state.is_stranded() {
-                        state.leave_journal();
-                    }
-                    return;
-                }
-            }
-            state.active.tail.is_queued = true;
-            state.journal.clone()
-        };
-        if let Some(port) = port {
-            port.journal.note_unsettled(Rc::downgrade(self));
-        }
-        self.report_cached();
     }
 }

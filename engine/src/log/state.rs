@@ -10,30 +10,22 @@ use std::sync::Arc;
 use reactor::{Instant, Task};
 use uuid::Uuid;
 
-use super::closed_segments::ClosedSegments;
-use super::compaction;
 use super::config::LogConfig;
 use super::durable_start::DurableStart;
-use super::epoch_cache::EpochCache;
-use super::fault::{DiskFault, FaultScope, is_disk_failure};
+use super::fault::{DiskFault, FaultScope};
 use super::flush_state::FlushState;
 use super::integrity::Integrity;
-use super::producer_state::ProducerStates;
-use super::read::ReadMemos;
-use super::readers::Readers;
+use super::progress::{CompactionProgress, Tier};
+use super::read::{ReadError, ReadMemos};
 use super::recent::Cached;
-use super::reuse::Reused;
-use super::reuse::spares::Spares;
 use super::roll::jitter_ms;
-use super::route::Routing;
-use super::scrub::Quarantine;
-use super::segment::Segment;
-use super::segment_index::SegmentIndex;
-use super::snapshots::Snapshots;
-use super::tail_cache::TailCache;
-use super::tier::Tier;
-use super::transaction_index::TransactionIndexes;
+use super::routing::Routing;
+use super::spares::Spares;
+use crate::cache::{Readers, TailCache};
+use crate::format::{BadRange, EpochCache, Quarantine, RemoteFile, SegmentIndex};
 use crate::journal::{Journal, JournalFault};
+use crate::producers::{ProducerStates, Snapshots, TransactionIndexes};
+use crate::segment::{ClosedSegments, Reused, Segment, is_disk_failure};
 use types::{LeaderEpoch, Offset, Timestamp, TopicIdPartition};
 
 /// The segment that takes appends.
@@ -113,7 +105,7 @@ pub(crate) struct FollowUps {
     /// The journal must learn that synced segments lack entries.
     pub(crate) is_newly_dirty: bool,
     /// The journal must learn that the file lacks bytes.
-    pub(crate) is_newly_unsettled: bool,
+    pub(crate) is_newly_unwritten: bool,
     /// The tail has enough bytes for a direct write, which a sync runs.
     pub(crate) is_flush_due: bool,
 }
@@ -156,7 +148,7 @@ pub(crate) struct State {
     pub(crate) cached: Cached,
     pub(crate) memos: ReadMemos,
     pub(crate) readers: Readers,
-    pub(crate) compaction: compaction::Progress,
+    pub(crate) compaction: CompactionProgress,
     pub(crate) transactions: TransactionIndexes,
     /// The bad ranges of closed segments.
     pub(crate) quarantines: BTreeMap<Offset, Quarantine>,
@@ -342,5 +334,59 @@ impl State {
 
     pub(crate) fn now() -> Timestamp {
         Timestamp(reactor::wall_ms())
+    }
+
+    /// Advances the log start, and removes the leader epochs before it.
+    pub(crate) fn advance_log_start(&mut self, log_start: Offset) {
+        if log_start <= self.log_start {
+            return;
+        }
+        self.log_start = log_start;
+        self.local_start = self.local_start.max(log_start);
+        if self.epochs.truncate_from_start(log_start) {
+            self.flush.epochs_changed();
+        }
+        self.producers.advance_to(log_start);
+        self.erase_from_journal();
+        self.assert_invariants();
+    }
+
+    /// Makes the journal overwrite its copies of this log's records, once synced segments have those that remain.
+    pub(crate) fn erase_from_journal(&self) {
+        if let Some((port, sequence)) = self.journal.as_ref().zip(self.flush.batch_sequence()) {
+            port.journal.erase(sequence);
+        }
+    }
+
+    /// If tiered storage is off, gives up the remote records: the log starts where the disk does. A crash repeats this.
+    pub(crate) fn end_tiering_if_off(&mut self) {
+        if self.config.tiering.is_some() {
+            return;
+        }
+        self.tier.change_count += 1;
+        let had_part = self.tier.part.take().is_some();
+        self.advance_log_start(self.local_start);
+        if had_part && let Err(error) = RemoteFile::remove(&self.dir) {
+            tracing::warn!(partition = %self.partition, %error, "cannot remove ringlog-remote");
+        }
+    }
+
+    pub(crate) fn remote_error(&self, offset: Offset) -> ReadError {
+        ReadError::Remote {
+            partition: self.partition.clone(),
+            local_start: self.local_start,
+            found: offset,
+        }
+    }
+
+    /// The first bad range with records that are not deleted, and the base offset of its segment.
+    pub(crate) fn first_bad_range(&self) -> Option<(Offset, BadRange)> {
+        self.quarantines.iter().find_map(|(base_offset, quarantine)| {
+            let mut ranges = quarantine.ranges().iter();
+            Some((
+                *base_offset,
+                *ranges.find(|range| range.next_offset > self.local_start)?,
+            ))
+        })
     }
 }

@@ -1,14 +1,13 @@
 //! Sends an appended batch on its [route](super::route) to the disk.
 
 use bytes::Bytes;
-use types::Offset;
 
 use super::append::AppendError;
-use super::fault::is_disk_failure;
-use super::reuse::receipt::Receipt;
-use super::route::Route;
 use super::state::{JournalPort, State};
-use crate::journal::format::{EntryHeader, EntryKind};
+use crate::format::Receipt;
+use crate::journal::{EntryHeader, EntryKind, Route};
+use crate::segment::is_disk_failure;
+use types::Offset;
 
 impl State {
     /// Stores the batch at the end of the log. Returns the sequence of the journal's write if the journal has the batch. On failure, the
@@ -57,7 +56,7 @@ impl State {
                 Err(error) => return Err(self.fail("write segment", error).into()),
             }
         }
-        self.follow_ups.is_newly_unsettled |= !std::mem::replace(&mut self.active.tail.is_queued, true);
+        self.follow_ups.is_newly_unwritten |= !std::mem::replace(&mut self.active.tail.is_queued, true);
         Ok(sequence)
     }
 
@@ -67,8 +66,8 @@ impl State {
     /// could not distinguish lost records from a large batch that was never synced.
     fn push_to_journal(&mut self, port: &JournalPort, batch: &Bytes, offset: Offset, gap: u32) -> u64 {
         if let Some(recovery_point) = self.flush.take_new_recovery_point() {
-            let (header, body) = Receipt::of_sync(port.partition, recovery_point);
-            port.journal.push(&header, body);
+            let header = EntryHeader::receipt(port.partition, recovery_point);
+            port.journal.push(&header, Receipt::OF_SYNC);
         }
         let header = EntryHeader {
             kind: EntryKind::Batch,
@@ -93,7 +92,7 @@ impl State {
         let tail = &mut self.active.tail;
         tail.push(base_offset, next_offset, 0, position, batch);
         tail.note_written(size_bytes);
-        self.follow_ups.is_newly_unsettled |= !std::mem::replace(&mut tail.is_queued, true);
+        self.follow_ups.is_newly_unwritten |= !std::mem::replace(&mut tail.is_queued, true);
         self.keep_recent();
     }
 

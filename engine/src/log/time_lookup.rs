@@ -3,15 +3,11 @@
 //! A lookup is rare and not cheap. It reads the time index, the offset index, headers, and the records of one batch,
 //! which may be compressed.
 
-use super::file_name::FileKind;
 use super::read::ReadError;
-use super::read_from::ReadFrom;
-use super::segment::read_batch;
-use super::segment_index::LargestTimestamp;
 use super::state::State;
-use super::time_index;
-use super::window::{BatchAt, SCAN_BYTES, ScanError, Window};
 use crate::batch::{Batch, BatchHeader, MAX_DECOMPRESSED_BYTES, Record};
+use crate::format::{BatchAt, FileKind, LargestTimestamp, SCAN_BYTES, ScanError, Window, time_index};
+use crate::segment::{ReadFrom, read_batch};
 use types::{LeaderEpoch, Offset, Timestamp};
 
 /// A record found by time: its timestamp, its offset and its leader epoch.

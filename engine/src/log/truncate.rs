@@ -14,24 +14,21 @@ use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
+use std::time::Duration;
 
 use reactor::{File, OpenMode, disk};
 use thiserror::Error;
 
-use super::durable_start;
+use super::bootstrap::Bootstrap;
 use super::fault::DiskFault;
-use super::file_name::{FileKind, FileName, LEADER_EPOCH_CHECKPOINT, Suffix};
 use super::handle::Log;
 use super::open::Identity;
-use super::producer_snapshot::SnapshotError;
-use super::recovery::{self, OpenError, OpenState, RecoveryRules};
 use super::state::State;
-use super::tail::floor_position;
-use super::tier::bootstrap::Bootstrap;
-use super::tier::remote_part::RemoteFile;
-use super::truncation_notes;
-use super::window::{SCAN_BYTES, ScanError, Window};
-use crate::journal::format::{EntryHeader, EntryKind};
+use crate::format::{FileKind, LEADER_EPOCH_CHECKPOINT, RemoteFile, SCAN_BYTES, ScanError, Window};
+use crate::journal::{EntryHeader, EntryKind};
+use crate::producers::SnapshotError;
+use crate::recovery::{self, Loaded, OpenState, log_start, truncations};
+use crate::segment::{OpenError, floor_position, is_shortage};
 use types::Offset;
 
 /// Reason why a log was not truncated.
@@ -143,7 +140,7 @@ impl Log {
             }
             state.flush.begin_truncation();
             state.tier.change_count += 1;
-            let rules = RecoveryRules::of(&state.config, State::now());
+            let rules = state.config.recovery_rules(State::now());
             let start = OpenState {
                 clean: false,
                 recovery_point: None,
@@ -184,7 +181,7 @@ impl Log {
                     }
                 }
                 Cut::All { start: at } => {
-                    truncation_notes::store(&dir, Offset::ZERO..old_end.max(at)).map_err(failed)?;
+                    truncations::store(&dir, Offset::ZERO..old_end.max(at)).map_err(failed)?;
                     remove_files(&dir, &segments).map_err(failed)?;
                     forget_remote_part().map_err(failed)?;
                     OpenState {
@@ -201,7 +198,7 @@ impl Log {
                     }
                 }
             };
-            durable_start::lower_to(&dir, start.log_start.unwrap_or(Offset::ZERO)).map_err(failed)?;
+            log_start::lower_to(&dir, start.log_start.unwrap_or(Offset::ZERO)).map_err(failed)?;
             recovery::load(&dir, &partition, start, rules)
         })
         .await;
@@ -258,7 +255,7 @@ impl Log {
 
 impl State {
     /// Replaces the state by the one loaded from the files. Returns the entry that makes the journal forget the log.
-    fn reload(&mut self, loaded: recovery::Loaded) -> Option<EntryHeader> {
+    fn reload(&mut self, loaded: Loaded) -> Option<EntryHeader> {
         let identity = Identity {
             dir: self.dir.clone(),
             partition: self.partition.clone(),
@@ -321,7 +318,7 @@ fn remove_segments(dir: &Path, segments: &[(Offset, u64)]) -> io::Result<()> {
             .into_iter()
             .chain([FileKind::ProducerSnapshot])
         {
-            disk::remove_if_present(&FileName::new(*base, kind, Suffix::Live).in_dir(dir))?;
+            disk::remove_if_present(&kind.path(dir, *base))?;
         }
     }
     disk::sync_dir(dir)
@@ -336,12 +333,9 @@ fn cut_files(dir: &Path, segments: &[(Offset, u64)], offsets: Range<Offset>) -> 
     let Some([(base, size), later @ ..]) = segments.get(last..) else {
         return Ok(to);
     };
-    let file = File::open(
-        &FileName::new(*base, FileKind::Log, Suffix::Live).in_dir(dir),
-        OpenMode::ReadWrite,
-    )?;
+    let file = File::open(&FileKind::Log.path(dir, *base), OpenMode::ReadWrite)?;
     let (position, end) = place_of(dir, &file, *base, *size, to).map_err(ScanError::into_io)?;
-    truncation_notes::store(dir, end..offsets.end)?;
+    truncations::store(dir, end..offsets.end)?;
     remove_segments(dir, later)?;
     file.set_len(position)?;
     file.sync_data_blocking()?;
@@ -377,4 +371,36 @@ fn place_of(
         position = batch.end();
     }
     Ok((position, end))
+}
+
+/// The pause while file descriptors or disk space are short.
+const REMOVE_AGAIN_AFTER: Duration = Duration::from_millis(100);
+
+impl Log {
+    /// Removes the notes, the files that name the truncated offsets. Call it after the checkpoint is written, and before the next append:
+    /// a note would hide the loss of new records at these offsets.
+    #[reactor::boxed(?Send)]
+    pub async fn finish_truncations(&self) {
+        let notes = std::mem::take(&mut self.inner.state.borrow_mut().integrity.flag_files.truncations);
+        if notes.is_empty() {
+            return;
+        }
+        loop {
+            let (dir, notes) = (self.dir(), notes.clone());
+            let Err(error) = reactor::background(move || notes.remove(&dir)).await else {
+                return;
+            };
+            if self.fault().is_some() {
+                return; // such a log takes no appends
+            }
+            if !is_shortage(&error) {
+                self.inner
+                    .state
+                    .borrow_mut()
+                    .fail("remove truncation note", error);
+                return;
+            }
+            reactor::sleep(REMOVE_AGAIN_AFTER).await;
+        }
+    }
 }

@@ -34,8 +34,8 @@ use std::time::Duration;
 
 use reactor::Instant;
 
-use crate::log::Purge;
 use crate::planted::{self, Bug};
+use crate::recovery::Purge;
 use types::{LeaderEpoch, Offset};
 
 /// The log, as far as a follower needs it.

@@ -17,7 +17,7 @@ use super::{
     AlterIsr, Diverging, FetchPosition, FetchedPartition, Follower, FollowerAction, FollowerFetch,
     FollowerLog, Leader, LeaderAction, LogEnds, PartitionState, Replica,
 };
-use crate::log::epoch_cache::EpochCache;
+use crate::format::EpochCache;
 use types::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionEpoch};
 
 const BROKERS: usize = 3;

@@ -6,7 +6,10 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use engine::batch::{Batch, BatchBuilder, BatchHeader, HEADER_BYTES, Limits, Origin, validate};
-use engine::log::{AppendContext, Log, LogConfig, OpenError, OpenState, partition_metadata};
+use engine::format::partition_metadata;
+use engine::log::{AppendContext, Log, LogConfig};
+use engine::recovery::OpenState;
+use engine::segment::OpenError;
 use reactor::SendChunk;
 use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 use uuid::Uuid;

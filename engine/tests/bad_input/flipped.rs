@@ -1,6 +1,6 @@
 //! One flipped bit in one file.
 
-use engine::log::OpenError;
+use engine::segment::OpenError;
 
 use crate::fixture::*;
 

@@ -4,10 +4,10 @@ use std::path::Path;
 
 use engine::batch::crc::crc32c;
 use engine::directory::{DataDirectory, DirectoryError};
+use engine::format::checkpoint::CheckpointError;
 use engine::journal::format::{FormatError, VERSION};
 use engine::journal::scan::{ScanError, scan_file};
-use engine::log::checkpoint::CheckpointError;
-use engine::log::producer_snapshot;
+use engine::producers::producer_snapshot;
 
 use crate::fixture::*;
 

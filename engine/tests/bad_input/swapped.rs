@@ -1,6 +1,6 @@
 //! Sound files in the wrong place.
 
-use engine::log::partition_metadata;
+use engine::format::partition_metadata;
 use uuid::Uuid;
 
 use crate::fixture::*;

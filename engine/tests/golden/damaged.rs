@@ -4,8 +4,10 @@
 use std::path::Path;
 
 use engine::batch::{BatchBuilder, ControlRecordType, EndTransactionMarker, Origin};
-use engine::log::scrub::BadRange;
-use engine::log::{AbortedTransaction, Log, OpenState, ReadError, ScrubRules};
+use engine::format::{AbortedTransaction, BadRange};
+use engine::log::{Log, ReadError};
+use engine::recovery::OpenState;
+use engine::upkeep::ScrubRules;
 use types::{Offset, ProducerEpoch, ProducerId, Sequence};
 
 use crate::partition::{NOW, append, copy, is_as_ever, make, open, records, run};

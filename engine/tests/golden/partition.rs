@@ -6,7 +6,9 @@ use std::rc::Rc;
 use engine::batch::{
     BatchBuilder, Batches, ControlRecordType, EndTransactionMarker, Limits, Origin, validate,
 };
-use engine::log::{AppendContext, Log, LogConfig, OpenState, partition_metadata};
+use engine::format::partition_metadata;
+use engine::log::{AppendContext, Log, LogConfig};
+use engine::recovery::OpenState;
 use reactor::SendChunk;
 use tempfile::TempDir;
 use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};

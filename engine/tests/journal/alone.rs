@@ -2,8 +2,10 @@ use std::path::Path;
 use std::rc::Rc;
 use std::time::Duration;
 
+use engine::format::partition_metadata;
 use engine::journal::Journal;
-use engine::log::{Log, LogConfig, OpenState, partition_metadata};
+use engine::log::{Log, LogConfig};
+use engine::recovery::OpenState;
 use reactor::disk;
 use reactor::sim::{Outcome, SimConfig, SimDisk};
 use types::Timestamp;

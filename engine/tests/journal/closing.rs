@@ -3,8 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use engine::format::partition_metadata;
 use engine::journal::{Journal, JournalConfig};
-use engine::log::{Log, OpenState, partition_metadata};
+use engine::log::Log;
+use engine::recovery::OpenState;
 use reactor::disk;
 use reactor::sim::{Outcome, SimConfig, SimDisk, run};
 

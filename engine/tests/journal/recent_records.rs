@@ -6,10 +6,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use engine::cache::{CacheBudget, ReaderId, RecordCache};
+use engine::format::partition_metadata;
 use engine::journal::{Journal, JournalConfig, Ring};
-use engine::log::{
-    CacheBudget, Log, LogConfig, OpenState, Prefer, ReadFrom, ReaderId, RecordCache, partition_metadata,
-};
+use engine::log::{Log, LogConfig, Prefer};
+use engine::recovery::OpenState;
+use engine::segment::ReadFrom;
 use reactor::sim::{self, Outcome, SimConfig, SimDisk};
 use reactor::{SendChunk, disk, sleep};
 use types::Offset;

@@ -7,9 +7,11 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use engine::batch::{BatchBuilder, Batches, Limits, Origin, assign, validate};
-use engine::journal::{Journal, JournalConfig, Owner, replay};
-use engine::log::ReusedLength;
-use engine::log::{AppendContext, Durability, Log, LogConfig, OpenState, ReuseSpace, partition_metadata};
+use engine::format::{ReusedLength, partition_metadata};
+use engine::journal::{Journal, JournalConfig};
+use engine::log::{AppendContext, Durability, Log, LogConfig};
+use engine::recovery::{OpenState, Owner, replay};
+use engine::segment::ReuseSpace;
 use reactor::disk::{self, DurableBy};
 use reactor::sim::{Halt, HaltAfter, Outcome, SimConfig, SimDisk, run};
 use reactor::{BLOCK_BYTES, File, OpenMode};

@@ -5,9 +5,11 @@ use std::rc::Rc;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use engine::journal::{Journal, JournalConfig, Owner, replay};
-use engine::log::{Log, OpenState, RecordCache};
+use engine::cache::RecordCache;
+use engine::journal::{Journal, JournalConfig};
+use engine::log::Log;
 use engine::planted::{self, Bug};
+use engine::recovery::{OpenState, Owner, replay};
 use engine::{LogDirectory, ShardLogs};
 use reactor::sim::{self, Halt, Latency, Outcome, SimConfig, SimDisk};
 use types::{Offset, PartitionId, TopicIdPartition, TopicPartition};

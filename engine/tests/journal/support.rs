@@ -7,8 +7,10 @@ use bytes::BytesMut;
 use engine::batch::{
     Batch, BatchBuilder, Batches, ControlRecordType, EndTransactionMarker, Limits, Origin, validate,
 };
-use engine::journal::{FILE_EXTENSION, Journal, JournalConfig, Owner, Replayed, replay, ring_dir};
-use engine::log::{AppendContext, Appended, Log, LogConfig, OpenState, RecoveryReport, partition_metadata};
+use engine::format::partition_metadata;
+use engine::journal::{FILE_EXTENSION, Journal, JournalConfig, Replayed, ring_dir};
+use engine::log::{AppendContext, Appended, Log, LogConfig};
+use engine::recovery::{OpenState, Owner, RecoveryReport, replay};
 use reactor::SendChunk;
 use types::{
     LeaderEpoch, Offset, PartitionId, ProducerEpoch, ProducerId, Sequence, Timestamp, TopicIdPartition,

@@ -4,8 +4,10 @@ use std::path::Path;
 use std::rc::Rc;
 use std::time::Duration;
 
+use engine::format::partition_metadata;
 use engine::journal::{Journal, JournalConfig};
-use engine::log::{Log, OpenState, partition_metadata};
+use engine::log::Log;
+use engine::recovery::OpenState;
 use reactor::disk;
 use reactor::sim::{Outcome, SimConfig, SimDisk, run};
 

@@ -143,7 +143,7 @@ fn a_lost_or_wrong_index_is_rebuilt_when_it_is_asked() {
             .iter()
             .map(|name| std::fs::read(fixture.path(name)).unwrap())
             .collect();
-        let clean = engine::log::OpenState {
+        let clean = engine::recovery::OpenState {
             clean: true,
             ..Default::default()
         };

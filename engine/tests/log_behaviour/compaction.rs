@@ -2,7 +2,9 @@ use std::collections::BTreeMap;
 
 use engine::batch::{BatchBuilder, Batches};
 use engine::clock::Clock;
-use engine::log::{CleanupPolicy, Compacted, Log, LogConfig, OpenState, Purging};
+use engine::log::{CleanupPolicy, Log, LogConfig};
+use engine::recovery::OpenState;
+use engine::upkeep::{Compacted, Purging};
 use types::{Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 use crate::support::*;

@@ -5,7 +5,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use engine::batch::ControlRecordType;
-use engine::log::{Durability, Log, LogConfig, OpenState};
+use engine::log::{Durability, Log, LogConfig};
+use engine::recovery::OpenState;
 use reactor::sim::{self, Outcome, SimConfig, SimDisk};
 use types::Offset;
 

@@ -1,4 +1,6 @@
-use engine::log::{AppendError, Log, OpenState, ProducerError};
+use engine::log::{AppendError, Log};
+use engine::producers::ProducerError;
+use engine::recovery::OpenState;
 use types::{Offset, Timestamp};
 
 use crate::support::*;

@@ -2,7 +2,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::rc::Rc;
 
-use engine::log::{Log, OpenState};
+use engine::log::Log;
+use engine::recovery::OpenState;
 use reactor::sim::{self, Halt, HaltAfter, Outcome, SimConfig, SimDisk};
 use types::{LeaderEpoch, Offset};
 

@@ -4,10 +4,9 @@ use std::fs;
 
 use bytes::Bytes;
 use engine::batch::Batches;
-use engine::log::{
-    CleanupPolicy, CompactError, Flaw, Log, LogConfig, OpenState, PatchProgress, ReadError, RecoveryReport,
-    ScrubRules,
-};
+use engine::log::{CleanupPolicy, Flaw, Log, LogConfig, ReadError};
+use engine::recovery::{OpenState, RecoveryReport};
+use engine::upkeep::{CompactError, PatchProgress, ScrubRules};
 use types::{LeaderEpoch, Offset, Timestamp};
 
 use crate::support::*;

@@ -1,4 +1,5 @@
-use engine::log::{Log, LogConfig, OpenState};
+use engine::log::{Log, LogConfig};
+use engine::recovery::OpenState;
 use types::{Offset, Timestamp};
 
 use crate::support::*;

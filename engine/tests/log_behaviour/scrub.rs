@@ -1,7 +1,9 @@
 use std::os::unix::fs::FileExt;
 
 use engine::batch::Batches;
-use engine::log::{CleanupPolicy, Log, LogConfig, OpenState, ReadError, ScrubRules, Scrubbed};
+use engine::log::{CleanupPolicy, Log, LogConfig, ReadError};
+use engine::recovery::OpenState;
+use engine::upkeep::{ScrubRules, Scrubbed};
 use types::{Offset, Timestamp};
 
 use crate::support::*;

@@ -5,7 +5,8 @@ use std::rc::Rc;
 
 use bytes::BytesMut;
 use engine::batch::{Batch, BatchBuilder, BatchInfo, Batches, Codec, Limits, Origin, validate};
-use engine::log::{AppendContext, AppendError, Appended, Log, LogConfig, OpenState, RecoveryReport};
+use engine::log::{AppendContext, AppendError, Appended, Log, LogConfig};
+use engine::recovery::{OpenState, RecoveryReport};
 use reactor::SendChunk;
 use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 

@@ -4,8 +4,11 @@ use std::path::Path;
 use std::rc::Rc;
 
 use engine::batch::{Batches, ControlRecordType};
-use engine::log::file_name::{FileKind, FileName, REMOTE_PART, Suffix};
-use engine::log::{Log, LogConfig, OpenState, ReadError, RemotePart, Tiering, UploadSource};
+use engine::format::RemotePart;
+use engine::format::file_name::{FileKind, FileName, REMOTE_PART, Suffix};
+use engine::log::{Log, LogConfig, ReadError, Tiering};
+use engine::recovery::OpenState;
+use engine::upkeep::UploadSource;
 use reactor::sim::{Halt, HaltAfter, Outcome, SimConfig, SimDisk};
 use types::{LeaderEpoch, Offset, ProducerId, Timestamp};
 

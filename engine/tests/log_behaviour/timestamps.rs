@@ -50,7 +50,7 @@ fn lookups_by_time_agree_with_a_scan() {
         {
             std::fs::remove_file(fixture.path(name)).unwrap();
         }
-        let clean = engine::log::OpenState {
+        let clean = engine::recovery::OpenState {
             clean: true,
             ..Default::default()
         };

@@ -4,7 +4,9 @@ use std::path::Path;
 use std::rc::Rc;
 
 use engine::batch::ControlRecordType;
-use engine::log::{Log, OpenError, OpenState};
+use engine::log::Log;
+use engine::recovery::OpenState;
+use engine::segment::OpenError;
 use reactor::sim::{self, Faults, Halt, Outcome, SimConfig, SimDisk};
 use types::Offset;
 

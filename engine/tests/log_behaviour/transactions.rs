@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use engine::batch::{
     BatchBuilder, Batches, ControlRecordType, EndTransactionMarker, Limits, Origin, validate,
 };
-use engine::log::{
-    AbortedTransaction, AppendContext, AppendError, Appended, CleanupPolicy, Log, LogConfig, OpenState,
-    Purge, ScrubRules,
-};
+use engine::format::AbortedTransaction;
+use engine::log::{AppendContext, AppendError, Appended, CleanupPolicy, Log, LogConfig};
 use engine::planted::{Bug, assert_fails_with};
+use engine::recovery::{OpenState, Purge};
+use engine::upkeep::ScrubRules;
 use types::{Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 use crate::support::*;

@@ -6,9 +6,13 @@ use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use engine::cache::RecordCache;
 use engine::directory::{DataDirectory, DirectoryError, PartitionCheckpoint};
-use engine::journal::{Journal, Owner, Replayed, Ring, replay};
-use engine::log::{Log, OpenError, OpenState, RecordCache, RecoveryReport, partition_metadata};
+use engine::format::partition_metadata;
+use engine::journal::{Journal, Replayed, Ring};
+use engine::log::Log;
+use engine::recovery::{OpenState, Owner, RecoveryReport, replay};
+use engine::segment::OpenError;
 use reactor::background;
 use reactor::sim::Faults;
 use types::{LeaderEpoch, PartitionId, TopicIdPartition, TopicPartition};

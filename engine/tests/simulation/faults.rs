@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use engine::batch::TimestampType;
 use engine::journal::JournalConfig;
-use engine::log::{CleanupPolicy, Durability, LogConfig, ReuseSpace};
+use engine::log::{CleanupPolicy, Durability, LogConfig};
+use engine::segment::ReuseSpace;
 use reactor::disk::DurableBy;
 use reactor::sim::{Chance, Faults, Halt, HaltAfter, Latency};
 

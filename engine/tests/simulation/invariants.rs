@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use engine::batch::{Batch, Batches};
-use engine::log::{Durability, Log, ReadError, RecoveryReport};
+use engine::log::{Durability, Log, ReadError};
+use engine::recovery::RecoveryReport;
 use reactor::SendChunk;
 use types::{LeaderEpoch, Offset, Sequence, Timestamp};
 

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use engine::batch::{Batch, ControlRecordType};
-use engine::log::{AbortedTransaction, Log, ReadError};
+use engine::format::AbortedTransaction;
+use engine::log::{Log, ReadError};
 use types::{Offset, ProducerId};
 
 use crate::boot::DATA;

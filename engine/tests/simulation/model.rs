@@ -8,7 +8,8 @@ use engine::batch::{
     Batch, BatchBuilder, BatchInfo, Codec, ControlRecordType, EndTransactionMarker, Limits, Origin,
     TimestampType, assign, set_log_append_time, validate,
 };
-use engine::log::{AbortedTransaction, LogConfig, ProducerInfo};
+use engine::format::AbortedTransaction;
+use engine::log::{LogConfig, ProducerInfo};
 use reactor::sim::Chance;
 use types::{
     LeaderEpoch, Offset, PartitionId, ProducerEpoch, ProducerId, Sequence, Timestamp, TopicPartition,

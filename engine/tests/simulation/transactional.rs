@@ -3,7 +3,8 @@
 use std::rc::Rc;
 
 use engine::batch::{BatchBuilder, Origin, validate};
-use engine::log::{AppendContext, AppendError, Log, ProducerError};
+use engine::log::{AppendContext, AppendError, Log};
+use engine::producers::ProducerError;
 use types::{Offset, ProducerId};
 
 use crate::boot::Boot;

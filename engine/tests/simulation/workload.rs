@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use engine::batch::{Batch, Batches, ControlRecordType, Origin, validate};
-use engine::log::{
-    Absent, AppendContext, AppendError, Durability, Log, ProducerError, ReadError, ReadFrom, ReadSlice,
-    ReaderId,
-};
+use engine::cache::{ReadSlice, ReaderId};
+use engine::log::{AppendContext, AppendError, Durability, Log, ReadError};
+use engine::producers::ProducerError;
+use engine::segment::{Absent, ReadFrom};
 use reactor::sim::Chance;
 use types::{Offset, ProducerId, Timestamp};
 

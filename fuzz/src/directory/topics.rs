@@ -7,9 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::batch::{Batch, BatchBuilder, Limits, Origin, Record, validate};
+use engine::cache::RecordCache;
 use engine::directory::OpenLogError;
 use engine::journal::JournalConfig;
-use engine::log::{AppendContext, CleanupPolicy, Log, LogConfig, RecordCache, ReuseSpace};
+use engine::log::{AppendContext, CleanupPolicy, Log, LogConfig};
+use engine::segment::ReuseSpace;
 use engine::{LogDirectory, ShardLogs};
 use types::{LeaderEpoch, Offset, PartitionId, Timestamp, TopicPartition};
 use uuid::Uuid;

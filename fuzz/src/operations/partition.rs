@@ -4,7 +4,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 use engine::batch::{BatchBuilder, BatchHeader, Batches, Limits, Origin, validate};
-use engine::log::file_name::{FileKind, FileName, Suffix};
+use engine::format::file_name::{FileKind, FileName, Suffix};
 use engine::log::{AppendContext, AppendError, Appended, Log, LogConfig};
 use reactor::SendChunk;
 use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};

@@ -4,9 +4,10 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
+use engine::cache::RecordCache;
 use engine::directory::PartitionCheckpoint;
 use engine::journal::JournalConfig;
-use engine::log::{Log, RecordCache};
+use engine::log::Log;
 use engine::{LogDirectory, ShardLogs};
 use types::{Offset, PartitionId, TopicPartition};
 use uuid::Uuid;

@@ -1,7 +1,7 @@
 //! `leader-epoch-checkpoint`: parsed or rejected. Parsed epochs and offsets are in ascending order, also after a
 //! truncation.
 
-use engine::log::epoch_cache::EpochCache;
+use engine::format::epoch_cache::EpochCache;
 use types::{LeaderEpoch, Offset};
 
 pub fn run(bytes: &[u8]) {

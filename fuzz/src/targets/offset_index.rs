@@ -1,6 +1,6 @@
 //! An offset index: parsed or rejected. A parsed index encodes to the same bytes, and finds its entries.
 
-use engine::log::offset_index::OffsetIndex;
+use engine::format::offset_index::OffsetIndex;
 
 const SEGMENT_BYTES: u64 = 1 << 30;
 

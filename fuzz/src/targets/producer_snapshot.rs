@@ -2,8 +2,7 @@
 //! again.
 
 use engine::batch::crc;
-use engine::log::producer_snapshot;
-use engine::log::producer_state::ProducerStates;
+use engine::producers::{ProducerStates, producer_snapshot};
 use types::{Offset, Timestamp};
 
 pub fn run(bytes: &[u8]) {

@@ -2,7 +2,7 @@
 //! to the same content.
 
 use engine::batch::crc;
-use engine::log::scrub::Quarantine;
+use engine::format::Quarantine;
 
 pub fn run(bytes: &[u8]) {
     check(bytes);

@@ -4,9 +4,9 @@
 //! Input: a byte of switches, then the segment.
 
 use engine::batch::{BatchHeader, Batches, CRC_START, HEADER_BYTES, crc};
-use engine::log::offset_index::OffsetIndex;
-use engine::log::time_index::TimeIndex;
-use engine::log::{CheckStart, check_segment};
+use engine::format::offset_index::OffsetIndex;
+use engine::format::time_index::TimeIndex;
+use engine::format::{CheckStart, check_segment};
 use types::{LeaderEpoch, Offset};
 
 /// Repair the CRC of every batch, so that the later checks are reached.

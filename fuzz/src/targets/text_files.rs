@@ -3,8 +3,8 @@
 //! encodes to an equivalent one.
 
 use engine::directory::{DirName, MetaProperties, OffsetCheckpoint, encode_topic_ids, parse_topic_ids};
-use engine::log::file_name::FileName;
-use engine::log::partition_metadata;
+use engine::format::file_name::FileName;
+use engine::format::partition_metadata;
 use metadata::store::kraft::{encode_election_state, parse_election_state};
 use metadata::store::shared::{Position, SavedImage};
 

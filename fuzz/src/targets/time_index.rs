@@ -1,6 +1,6 @@
 //! A time index: parsed or rejected. A parsed index encodes to the same bytes, and finds its entries.
 
-use engine::log::time_index::TimeIndex;
+use engine::format::time_index::TimeIndex;
 use types::Timestamp;
 
 pub fn run(bytes: &[u8]) {

@@ -1,6 +1,6 @@
 //! A transaction index: parsed or rejected. Parsed entries are in order, and encode to the same bytes.
 
-use engine::log::transaction_index::{ENTRY_BYTES, encode, parse};
+use engine::format::transaction_index::{ENTRY_BYTES, encode, parse};
 use types::Offset;
 
 pub fn run(bytes: &[u8]) {

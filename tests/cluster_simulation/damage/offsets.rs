@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use engine::batch::Batches;
-use engine::log::file_name::FileKind;
+use engine::format::file_name::FileKind;
 use metadata::image::ConfigResource;
 use reactor::disk;
 use reactor::sim::seeds::Violation;

@@ -18,8 +18,8 @@ use std::ops::Range;
 
 use bytes::{Buf, BufMut, Bytes};
 use engine::batch::crc::crc32c;
-use engine::log::epoch_cache::EpochEntry;
-use engine::log::{AbortedTransaction, transaction_index};
+use engine::format::epoch_cache::EpochEntry;
+use engine::format::{AbortedTransaction, transaction_index};
 use types::{LeaderEpoch, Offset, Timestamp};
 
 use super::error::require;
@@ -50,7 +50,7 @@ pub struct Indexes {
     pub aborted: Vec<AbortedTransaction>,
     /// The log's epochs that begin below `end`, oldest first.
     pub leader_epochs: Vec<EpochEntry>,
-    /// The producer state at `end`, for [`engine::log::producer_snapshot::parse`].
+    /// The producer state at `end`, for [`engine::producers::producer_snapshot::parse`].
     pub producer_snapshot: Bytes,
 }
 

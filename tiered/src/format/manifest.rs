@@ -19,8 +19,8 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use engine::log::epoch_cache::EpochEntry;
-use engine::log::tier::RemotePart;
+use engine::format::RemotePart;
+use engine::format::epoch_cache::EpochEntry;
 use serde::{Deserialize, Serialize};
 use types::{LeaderEpoch, Offset, Timestamp};
 

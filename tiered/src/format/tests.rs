@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use engine::batch::crc::crc32c;
-use engine::log::AbortedTransaction;
-use engine::log::epoch_cache::EpochEntry;
+use engine::format::AbortedTransaction;
+use engine::format::epoch_cache::EpochEntry;
 use types::{LeaderEpoch, Offset, PartitionId, ProducerId, Timestamp};
 use uuid::Uuid;
 

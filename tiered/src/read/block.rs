@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use engine::batch::{Batch, BatchHeader, Batches};
-use engine::log::AbortedTransaction;
+use engine::format::AbortedTransaction;
 use types::Offset;
 
 use super::RemoteReadError;

@@ -18,7 +18,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use engine::log::ReaderId;
+use engine::cache::ReaderId;
 use reactor::Instant;
 use reactor::sync::{Budget, Reservation};
 use types::{Offset, TopicIdPartition};

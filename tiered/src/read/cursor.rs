@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::task::Waker;
 use std::time::Duration;
 
-use engine::log::ReaderId;
+use engine::cache::ReaderId;
 use reactor::Instant;
 use types::Offset;
 

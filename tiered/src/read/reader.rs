@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::log::ReaderId;
+use engine::cache::ReaderId;
 use reactor::Instant;
 use reactor::sync::{Budget, Notify, Reservation};
 use types::TopicIdPartition;

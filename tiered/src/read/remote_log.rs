@@ -5,7 +5,8 @@ use std::rc::Rc;
 use std::task::Waker;
 
 use bytes::Bytes;
-use engine::log::{AbortedTransaction, ReaderId};
+use engine::cache::ReaderId;
+use engine::format::AbortedTransaction;
 use types::{Offset, TopicIdPartition};
 
 use super::blocks::{Blocks, Slot};

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use engine::batch::{Batch, MAX_DECOMPRESSED_BYTES};
-use engine::log::TimestampOffset;
+use engine::segment::TimestampOffset;
 use types::{Offset, Timestamp};
 
 use super::block::{Block, Extent};

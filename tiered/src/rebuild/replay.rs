@@ -8,9 +8,10 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use engine::batch::{Batch, BatchBuilder, ControlRecordType, EndTransactionMarker, MAX_DECOMPRESSED_BYTES};
-use engine::log::epoch_cache::EpochEntry;
-use engine::log::producer_state::{Appended, ProducerStates};
-use engine::log::{AbortedTransaction, producer_snapshot};
+use engine::format::AbortedTransaction;
+use engine::format::epoch_cache::EpochEntry;
+use engine::log::Appended;
+use engine::producers::{ProducerStates, producer_snapshot};
 use types::{LeaderEpoch, LeanCollect, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 use super::Damage;

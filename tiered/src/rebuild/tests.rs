@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use engine::batch::{BatchBuilder, Batches, ControlRecordType, EndTransactionMarker, MAX_DECOMPRESSED_BYTES};
-use engine::log::epoch_cache::EpochEntry;
-use engine::log::producer_snapshot;
+use engine::format::epoch_cache::EpochEntry;
+use engine::producers::producer_snapshot;
 use reactor::sim::{self, Outcome, SimConfig, SimDisk};
 use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 

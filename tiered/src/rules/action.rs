@@ -1,6 +1,6 @@
 //! The work that the rules ask for, and its outcomes.
 
-use engine::log::tier::RemotePart;
+use engine::format::RemotePart;
 use types::Offset;
 
 use super::Claim;

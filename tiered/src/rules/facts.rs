@@ -1,7 +1,7 @@
 //! The leader's log, as the rules see it.
 
+use engine::format::RemotePart;
 use engine::log::Log;
-use engine::log::tier::RemotePart;
 use types::{LeaderEpoch, Offset, Timestamp};
 
 use crate::planted::{self, Bug};

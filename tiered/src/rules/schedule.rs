@@ -1,6 +1,6 @@
 //! The times at which a partition needs the bucket. They follow from the totals of the manifest, so the manifest need not be read.
 
-use engine::log::tier::RemotePart;
+use engine::format::RemotePart;
 use types::{LeaderEpoch, Offset, Timestamp};
 
 use super::backoff::{Backoff, Dice};

@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::mem::take;
 
 use engine::batch::{Batch, BatchError};
-use engine::log::producer_snapshot;
+use engine::producers::producer_snapshot;
 use types::Offset;
 
 use super::Fault;

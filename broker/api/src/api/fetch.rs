@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::log::ReaderId;
+use engine::cache::ReaderId;
 use metadata::client_quota::QuotaKey;
 use net::connection::Reply;
 use net::connection::Wait;

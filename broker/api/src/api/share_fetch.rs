@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use engine::log::ReaderId;
+use engine::cache::ReaderId;
 use metadata::client_quota::QuotaKey;
 use net::connection::{Reply, Wait};
 use net::messages::ShareFetchRequest;

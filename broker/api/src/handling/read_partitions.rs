@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::log::ReadFrom;
+use engine::segment::ReadFrom;
 use metadata::image::{ClusterImage, TopicImage};
 use node::access::RequestContext;
 use reactor::Instant;

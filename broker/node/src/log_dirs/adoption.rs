@@ -4,7 +4,7 @@ use std::path::Path;
 
 use config::BrokerConfig;
 use engine::directory::{DirName, DirectoryError as EngineError, read_meta_properties};
-use engine::log::file_name::PARTITION_METADATA;
+use engine::format::file_name::PARTITION_METADATA;
 use metadata::controller::RINGLOG_FEATURE;
 use metadata::image::{BrokerImage, ClusterImage};
 use metadata::store::embedded::LOG_DIR;

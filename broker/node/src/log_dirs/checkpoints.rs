@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use config::{BrokerConfig, LogUpkeep};
 use engine::directory::{DirectoryError as EngineError, PartitionCheckpoint};
-use engine::log::is_disk_failure;
+use engine::segment::is_disk_failure;
 use types::LeanCollect;
 use uuid::Uuid;
 

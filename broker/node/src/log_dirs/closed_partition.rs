@@ -1,7 +1,9 @@
 //! The state that the broker keeps for a partition while its log is closed.
 
+use engine::cache::AbsentConsumer;
 use engine::directory::PartitionCheckpoint;
-use engine::log::{AbsentConsumer, OpenState, RemotePart, TailFindings};
+use engine::format::{RemotePart, TailFindings};
+use engine::recovery::OpenState;
 use types::{LeaderEpoch, Offset, PartitionId, Timestamp, TopicPartition};
 
 use super::set::DirIndex;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use engine::directory::DirectoryError as EngineError;
-use engine::log::is_disk_full;
+use engine::segment::is_disk_full;
 
 #[derive(Debug, thiserror::Error)]
 pub enum DirectoryError {

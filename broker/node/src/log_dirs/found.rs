@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use config::BalanceChange;
 use engine::directory::{DataDirectory, closed_log, note_high_watermark, stray_dir};
-use engine::log::{OpenState, TailFindings, is_disk_full};
+use engine::format::TailFindings;
+use engine::recovery::OpenState;
+use engine::segment::is_disk_full;
 use metadata::controller::running_mark;
 use metadata::image::{ClusterImage, TopicImage};
 use metadata::store::embedded::LOG_DIR;
@@ -441,7 +443,7 @@ mod tests {
     fn a_stray_stays_on_a_full_disk_and_an_extra_copy_is_disowned() {
         let temp = tempfile::tempdir().unwrap();
         let dir = temp.path();
-        let text = engine::log::partition_metadata::encode(Uuid::from_u128(9));
+        let text = engine::format::partition_metadata::encode(Uuid::from_u128(9));
         reactor::disk::write_atomic(&dir.join("partition.metadata"), text.as_bytes()).unwrap();
         assert!(leave_stray(dir, Stray::ExtraCopy, io::ErrorKind::PermissionDenied.into()).is_err());
         leave_stray(dir, Stray::Unused, io::ErrorKind::StorageFull.into()).unwrap();

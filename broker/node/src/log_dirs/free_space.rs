@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use config::StoreUrl;
-use engine::log::is_disk_failure;
+use engine::segment::is_disk_failure;
 
 use super::error::DirectoryError;
 use super::set::{DirIndex, LogDirs};

@@ -7,7 +7,7 @@ use std::time::Duration;
 use config::BrokerConfig;
 use engine::LogDirectory;
 use engine::directory::{DataDirectory, DirectoryError as EngineError, JournalDisk, MetaProperties};
-use engine::log::partition_metadata::to_base64;
+use engine::format::partition_metadata::to_base64;
 use metadata::image::ClusterImage;
 use metadata::store::embedded::LOG_DIR;
 use types::{BrokerId, DirectoryId, TopicPartition, UuidText};

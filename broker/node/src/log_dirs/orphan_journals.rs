@@ -137,7 +137,7 @@ mod tests {
             )
         };
         let of = |cluster: &str, node: i32, directory: u128| {
-            let directory = engine::log::partition_metadata::to_base64(Uuid::from_u128(directory));
+            let directory = engine::format::partition_metadata::to_base64(Uuid::from_u128(directory));
             format!("version=1\ncluster.id={cluster}\nnode.id={node}\ndirectory.id={directory}\n")
         };
         assert_eq!(verdict(&of("ours", 1, 1001), false), Verdict::EraseWhenUnneeded);

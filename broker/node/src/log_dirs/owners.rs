@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use config::BrokerConfig;
-use engine::journal::{Owner, Owners};
+use engine::recovery::{Owner, Owners};
 use metadata::image::{ClusterImage, ConfigResource, ResourceKind, TopicImage};
 use types::{BrokerId, Offset, TopicIdPartition, TopicPartition};
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use config::BrokerConfig;
 use engine::journal::{JournalError, Replayed};
-use engine::log::{is_disk_failure, is_disk_full};
+use engine::segment::{is_disk_failure, is_disk_full};
 use metadata::image::ClusterImage;
 use types::LeanCollect;
 

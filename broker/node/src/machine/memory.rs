@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use engine::log::{CacheBudget, RecordCache};
+use engine::cache::{CacheBudget, RecordCache};
 use reactor::FreeMemory;
 
 use super::memory_plan::CACHE_BYTES_MIN;

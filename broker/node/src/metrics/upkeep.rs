@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use engine::log::{Compacted, Scrubbed};
+use engine::upkeep::{Compacted, Scrubbed};
 
 use super::Snapshot;
 

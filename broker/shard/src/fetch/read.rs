@@ -5,8 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::batch::BatchHeader;
-use engine::log::{AbortedTransaction, Absent, Prefer, ReadError, ReadFrom, ReadSlice, ReaderId};
+use engine::cache::{ReadSlice, ReaderId};
+use engine::format::AbortedTransaction;
+use engine::log::{Prefer, ReadError};
 use engine::planted::{self, Bug};
+use engine::segment::{Absent, ReadFrom};
 use net::fetch::FetchPartition;
 use node::remote::counters::TopicCounters;
 use reactor::SendChunk;

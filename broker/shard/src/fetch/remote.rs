@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::task::Waker;
 
 use bytes::Bytes;
-use engine::log::{AbortedTransaction, ReadSlice, ReaderId};
+use engine::cache::{ReadSlice, ReaderId};
+use engine::format::AbortedTransaction;
 use node::remote::counters::TopicCounters;
 use reactor::SendChunk;
 use tiered::read::{RemoteLog, RemoteReadError, Wanted};

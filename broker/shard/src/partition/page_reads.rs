@@ -6,7 +6,8 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use engine::log::{Absent, ReaderId};
+use engine::cache::ReaderId;
+use engine::segment::Absent;
 use reactor::sync::Notify;
 
 use super::partition::Partition;

@@ -9,8 +9,10 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use config::TopicConfig;
+use engine::format::RemotePart;
 use engine::journal::Backlog;
-use engine::log::{Log, OpenState, RemotePart};
+use engine::log::Log;
+use engine::recovery::OpenState;
 use engine::replica::{FetchPosition, Leader};
 use node::log_dirs::{ClosedPartition, DirIndex, LastState};
 use node::metrics::Traffic;

@@ -1,7 +1,8 @@
 //! Errors of an append, and their Kafka error codes. No other place maps storage errors to codes.
 
 use engine::batch::{BatchError, BatchFault, BuildError};
-use engine::log::{AppendError, DiskFault, ProducerError};
+use engine::log::{AppendError, DiskFault};
+use engine::producers::ProducerError;
 use net::produce::{BatchIndexError, ProducePartitionResponse};
 use node::schema_ids::Refused;
 use types::{ErrorCode, Offset};

@@ -3,7 +3,8 @@
 use std::rc::Rc;
 
 use bytes::Bytes;
-use engine::log::{DiskFault, RemotePart};
+use engine::format::RemotePart;
+use engine::log::DiskFault;
 use types::Offset;
 
 use super::partition::Partition;

@@ -4,9 +4,12 @@ use std::ops::Range;
 
 use bytes::BytesMut;
 use engine::batch::{Batch, BatchError, Batches};
-use engine::log::{Damage, DamageAt};
-use engine::log::{Log, LostMarkers, ReadError, ReadFrom, ReadSlice};
+use engine::cache::ReadSlice;
+use engine::format::{Damage, DamageAt};
+use engine::log::{Log, ReadError};
 use engine::planted::{self, Bug};
+use engine::segment::ReadFrom;
+use engine::upkeep::LostMarkers;
 use reactor::SendChunk;
 use types::Offset;
 

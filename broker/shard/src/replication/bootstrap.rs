@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::log::RemotePart;
+use engine::format::RemotePart;
 use node::remote::topic_folder;
 use reactor::sync::Budget;
 use tiered::catalog::{Catalog, CatalogError};

@@ -18,8 +18,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use engine::log::LostMarkers;
 use engine::planted::{self, Bug};
+use engine::upkeep::LostMarkers;
 use metadata::controller::all_report_logs;
 use metadata::image::{ClusterImage, PartitionImage};
 use node::metrics::Snapshot;

@@ -8,8 +8,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::format::BadRange;
 use engine::log::Flaw;
-use engine::log::scrub::BadRange;
 use engine::planted::{self, Bug};
 use engine::replica::FollowerView;
 use metadata::controller::{DamagedReplica, ReplicaDamage, ReportDamage, Request, Response};

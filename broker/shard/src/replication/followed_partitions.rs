@@ -9,9 +9,11 @@ use std::collections::{HashMap, HashSet, VecDeque};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use engine::log::{Absent, ReaderId, RemotePart};
+use engine::cache::ReaderId;
+use engine::format::RemotePart;
 use engine::planted::{self, Bug};
 use engine::replica::{FollowerFetch, Sending};
+use engine::segment::Absent;
 use node::throttles::Lane;
 use types::{BrokerEpoch, BrokerId, Offset, Timestamp, TopicIdPartition};
 

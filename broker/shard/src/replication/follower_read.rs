@@ -4,7 +4,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use engine::batch::BatchHeader;
-use engine::log::{Absent, ReadError, ReadFrom, ReaderId};
+use engine::cache::ReaderId;
+use engine::log::ReadError;
+use engine::segment::{Absent, ReadFrom};
 use node::throttles::Lane;
 use reactor::SendChunk;
 use types::{BrokerId, ErrorCode, Offset, TopicIdPartition};

@@ -2,8 +2,9 @@
 
 use std::ops::Range;
 
-use engine::log::{Log, RecoveryReport};
+use engine::log::Log;
 use engine::planted::{self, Bug};
+use engine::recovery::RecoveryReport;
 use node::log_dirs::LastState;
 use types::{LeaderEpoch, Offset};
 

@@ -6,7 +6,7 @@ use std::io;
 use std::path::PathBuf;
 use std::rc::Rc;
 
-use engine::log::Purge;
+use engine::recovery::Purge;
 use node::log_dirs::Truncated;
 use types::{LeaderEpoch, Offset, TopicIdPartition};
 

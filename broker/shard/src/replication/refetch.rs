@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use engine::batch::Batches;
-use engine::log::{DiskFault, Patch, PatchProgress};
+use engine::log::DiskFault;
+use engine::upkeep::{Patch, PatchProgress};
 use net::fetch::{ReplicaFetchPartition, to_i32};
 use types::{BrokerId, ErrorCode, LeaderEpoch, Offset};
 

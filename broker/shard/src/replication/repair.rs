@@ -10,7 +10,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use engine::directory::PartitionCheckpoint;
-use engine::log::{Log, Purge, RemotePart, TruncateError};
+use engine::format::RemotePart;
+use engine::log::{Log, TruncateError};
+use engine::recovery::Purge;
 use engine::replica::FollowerAction;
 use node::log_dirs::{DirIndex, DirectoryError};
 use tiered::format::Indexes;

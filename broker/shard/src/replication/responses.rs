@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use engine::batch::{Batch, BatchHeader};
-use engine::log::{AppendError, FollowerAppendError, Purge};
+use engine::log::{AppendError, FollowerAppendError};
+use engine::recovery::Purge;
 use engine::replica::{Diverging, FetchedPartition, FollowerAction, Refusal, Tiered};
 use engine::thresholds;
 use net::fetch::ReplicaFetchedPartition;

@@ -8,8 +8,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use engine::batch::BatchHeader;
+use engine::format::file_name::{FileKind, FileName, Suffix};
 use engine::log::Log;
-use engine::log::file_name::{FileKind, FileName, Suffix};
 use reactor::{File, OpenMode, disk};
 use types::Offset;
 

@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::ShardLogs;
+use engine::cache::RecordCache;
 use engine::journal::JournalConfig;
-use engine::log::{RecordCache, ReuseSpace};
+use engine::segment::ReuseSpace;
 use node::Node;
 use node::log_dirs::{DirIndex, LogDirs};
 

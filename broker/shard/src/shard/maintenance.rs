@@ -5,8 +5,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use engine::clock::MajorityTime;
-use engine::log::{CompactError, Purging, ReadError, ScrubRules};
+use engine::log::ReadError;
 use engine::planted::{self, Bug};
+use engine::upkeep::{CompactError, Purging, ScrubRules};
 use types::Timestamp;
 
 use super::log_directory::{erase_old_journals, open_journal};

@@ -5,7 +5,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use engine::directory::{OpenLogError, closed_log};
-use engine::log::{DiskFault, Log, OpenState, RecoveryReport};
+use engine::log::{DiskFault, Log};
+use engine::recovery::{OpenState, RecoveryReport};
 use metadata::image::TopicImage;
 use node::log_dirs::{ClosedPartition, DirIndex, DirectoryError, LastState};
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionId, TopicIdPartition, TopicPartition};

@@ -239,7 +239,7 @@ impl Partitions {
     }
 
     /// The remote part of a closed log, if it is tiered and was open in this run.
-    pub fn known_remote_part(&self, key: &TopicIdPartition) -> Option<engine::log::RemotePart> {
+    pub fn known_remote_part(&self, key: &TopicIdPartition) -> Option<engine::format::RemotePart> {
         match self.slots.borrow().get(key)? {
             Slot::Closed(closed) => closed.last_state.as_ref()?.remote_part.as_deref().copied(),
             _ => None,

@@ -2,7 +2,9 @@
 
 use std::rc::Rc;
 
-use engine::log::{ReadError, ReaderId, TimestampOffset};
+use engine::cache::ReaderId;
+use engine::log::ReadError;
+use engine::segment::TimestampOffset;
 use node::remote::topic_folder;
 use tiered::catalog::Catalog;
 use tiered::read::{Reader, RemoteLog};

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use config::BrokerDynamic;
 use engine::ShardLogs;
+use engine::cache::RecordCache;
 use engine::journal::JournalMetrics;
-use engine::log::RecordCache;
 use engine::planted::{self, Bug};
 use futures_util::future::Either;
 use metadata::controller::{ApiError, Request, Response};

@@ -9,7 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::batch::{Batch, BatchHeader, HEADER_BYTES, TimestampType};
-use engine::log::{Log, ReadError, ReadFrom};
+use engine::log::{Log, ReadError};
+use engine::segment::ReadFrom;
 use net::lag::{Cursor, Lookup, Oldest, Unread};
 use node::log_dirs::LastState;
 use reactor::{Instant, SendChunk};

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use engine::batch::Batches;
-use engine::log::AbortedTransaction;
+use engine::format::AbortedTransaction;
 use reactor::SendChunk;
 
 /// The offsets of batches that belong to one of the transactions.

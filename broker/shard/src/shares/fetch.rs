@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::share::AcquiredRecords;
-use engine::log::{ReadError, ReadFrom, ReadSlice, ReaderId};
+use engine::cache::{ReadSlice, ReaderId};
+use engine::log::ReadError;
+use engine::segment::ReadFrom;
 use reactor::SendChunk;
 use types::{ErrorCode, Offset, TopicIdPartition};
 

@@ -5,7 +5,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use engine::log::{AbortedTransaction, ReadError, ReadFrom, ReadSlice, ReaderId};
+use engine::cache::{ReadSlice, ReaderId};
+use engine::format::AbortedTransaction;
+use engine::log::ReadError;
+use engine::segment::ReadFrom;
 use reactor::SendChunk;
 use tiered::read::RemoteReadError;
 use types::Offset;

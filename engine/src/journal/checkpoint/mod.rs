@@ -10,14 +10,12 @@
 //! to the ring's task. That task syncs them at once: with one `syncfs` if they are many. `rounds` has the state that these tasks share.
 //! `rescue` saves the records of logs that are offline. `brake` slows the journal down if the segments fall behind.
 
-mod brake;
+pub(super) mod brake;
 mod pace;
 mod part;
-mod rescue;
+pub(super) mod rescue;
 mod round;
-mod rounds;
+pub(super) mod rounds;
 
-pub(super) use brake::Brake;
 pub(super) use part::run as run_parts;
 pub(super) use round::run;
-pub(super) use rounds::{Rounds, Seat};

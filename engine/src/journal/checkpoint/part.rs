@@ -12,16 +12,18 @@ use super::pace::Pace;
 use super::rescue::{rescue, rescue_after_failure};
 use super::round::on_helper;
 use super::rounds::{ALIVE_EVERY, Round};
+use crate::journal::logs::JournaledLog;
 use crate::journal::member::Member;
-use crate::log::flush::{self, Flush, FlushError};
-use crate::log::handle::Inner as LogInner;
 use crate::planted::{self, Bug};
+use crate::segment::{Flush, FlushError, sync};
 use crate::thresholds::{self, Guarded};
 
 /// Logs handled in a row before other tasks get a turn; about 10 us each.
 const LOGS_PER_TURN: usize = 16;
+
 /// Logs that sync themselves at the same time, but at least one for each shard. Their flushes are shared. A guess.
 const SYNCED_AT_ONCE: usize = 4;
+
 /// A sync that takes longer probably waits for room. The checkpoint must go on, because other logs may free some.
 const SYNC_WAIT_MAX: Duration = Duration::from_secs(1);
 
@@ -58,7 +60,7 @@ pub(in crate::journal) async fn run(member: Rc<Member>) {
 
 async fn take_part(member: &Member, round: Round) {
     let ring = &*member.ring;
-    let logs: Vec<Rc<LogInner>> = member.dirty.borrow().iter().filter_map(Weak::upgrade).collect();
+    let logs: Vec<Rc<dyn JournaledLog>> = member.dirty.borrow().iter().filter_map(Weak::upgrade).collect();
     let pace = Pace {
         ring,
         round,
@@ -88,13 +90,13 @@ async fn take_part(member: &Member, round: Round) {
 /// Logs whose part of the checkpoint has begun. Their own syncs wait until it ends.
 #[derive(Default)]
 struct Begun {
-    logs: Vec<Rc<LogInner>>,
+    logs: Vec<Rc<dyn JournaledLog>>,
     flushes: Vec<Flush>,
 }
 
 impl Begun {
     /// Returns whether there was another log.
-    async fn add_from(&mut self, rest: &mut Iter<'_, Rc<LogInner>>) -> bool {
+    async fn add_from(&mut self, rest: &mut Iter<'_, Rc<dyn JournaledLog>>) -> bool {
         let Some(log) = rest.next() else { return false };
         // A log that is already being synced, or has no room, waits for the next checkpoint.
         if let Some(flush) = log.begin_checkpoint() {
@@ -129,7 +131,7 @@ impl Begun {
 
 /// Syncs logs one portion after the other. A `syncfs` would queue all dirty pages at once. Leaves the logs for which it has given up in
 /// `begun` and `rest`.
-async fn sync_in_portions(pace: &Pace<'_>, rest: &mut Iter<'_, Rc<LogInner>>, begun: &mut Begun) {
+async fn sync_in_portions(pace: &Pace<'_>, rest: &mut Iter<'_, Rc<dyn JournaledLog>>, begun: &mut Begun) {
     let (ring, portion_bytes) = (pace.ring, thresholds::pick(PIECE_BYTES, OPERATION_BYTES));
     let goes_on = || !pace.is_hurried() && !ring.rounds.slow_syncs().are_too_many();
     while rest.len() > 0 && goes_on() {
@@ -151,7 +153,7 @@ async fn sync_in_portions(pace: &Pace<'_>, rest: &mut Iter<'_, Rc<LogInner>>, be
         }
         let synced = on_helper(true, &mut begun.flushes, move |flushes| {
             let (_turn, mut slow) = (turn, before);
-            flush::sync_while_quick(flushes, &mut slow).map(|count| (count, slow))
+            sync::sync_while_quick(flushes, &mut slow).map(|count| (count, slow))
         });
         match synced.await {
             Ok((count, after)) => {
@@ -168,11 +170,11 @@ async fn sync_in_portions(pace: &Pace<'_>, rest: &mut Iter<'_, Rc<LogInner>>, be
 }
 
 /// Lets the logs with reused segments sync themselves, a few at a time. Each of them is held up only for its own sync.
-async fn sync_in_turns(logs: &[Rc<LogInner>], count_at_once: usize) {
+async fn sync_in_turns(logs: &[Rc<dyn JournaledLog>], count_at_once: usize) {
     let logs: Vec<_> = logs.iter().filter(|log| log.syncs_alone()).collect();
     let mut is_waiting = true;
     for turn in logs.chunks(count_at_once) {
-        let syncs: Vec<_> = turn.iter().map(|log| log.sync_alone()).collect();
+        let syncs: Vec<_> = turn.iter().map(|log| Rc::clone(log).sync_alone()).collect();
         for sync in syncs {
             is_waiting = is_waiting && reactor::timeout(SYNC_WAIT_MAX, sync).await.is_ok();
         }
@@ -189,17 +191,8 @@ fn oldest_unsynced(member: &Member) -> u64 {
     let count_before = dirty.len();
     dirty.retain(|log| {
         let Some(log) = log.upgrade() else { return false };
-        match log.oldest_sequence() {
-            Some(sequence) => {
-                oldest = oldest.min(sequence);
-                true
-            }
-            None if log.has_unsynced_close() => true,
-            None => {
-                log.note_clean();
-                false
-            }
-        }
+        oldest = oldest.min(log.oldest_sequence().unwrap_or(u64::MAX));
+        !log.leave_if_synced()
     });
     member.ring.load.0.replace_dirty_logs(count_before, dirty.len());
     assert!(oldest >= replay_from, "what was synced stays synced");

@@ -1,14 +1,22 @@
-//! Saves the records of a shard's [stranded logs](crate::log::set_aside): in each checkpoint, and after the journal has failed.
+//! Saves the records of a shard's offline logs: in each checkpoint, and after the journal has failed.
 
+use std::io;
+use std::path::{Path, PathBuf};
 use std::rc::{Rc, Weak};
 
+use bytes::Bytes;
+use reactor::File;
+use reactor::disk::FileSystem;
+
+use crate::journal::files::aside::AsideWriter;
+use crate::journal::files::format::EntryHeader;
+use crate::journal::logs::JournaledLog;
 use crate::journal::member::Member;
 use crate::journal::ring::Ring;
-use crate::log::handle::{Inner as LogInner, Log};
-use crate::log::set_aside::rescue_all;
+use crate::segment::{LengthToNote, Taken, is_disk_failure};
 
 /// Saves the records of those logs that are stranded, so that they no longer need the journal.
-pub(super) async fn rescue(ring: &Ring, logs: &[Rc<LogInner>]) {
+pub(super) async fn rescue(ring: &Ring, logs: &[Rc<dyn JournaledLog>]) {
     let begun = logs.iter().filter_map(|log| Some((log, log.begin_rescue()?)));
     let (stranded, mut rescues): (Vec<_>, Vec<_>) = begun.unzip();
     if stranded.is_empty() {
@@ -33,14 +41,15 @@ pub(super) async fn rescue(ring: &Ring, logs: &[Rc<LogInner>]) {
 /// acknowledged records. Ends when the disk of the logs has them or fails too, or after a last attempt when the shard leaves.
 pub(super) async fn rescue_after_failure(member: &Member) {
     let ring = &*member.ring;
-    let mut logs: Vec<Rc<LogInner>> = member.dirty.borrow().iter().filter_map(Weak::upgrade).collect();
+    let mut logs: Vec<Rc<dyn JournaledLog>> =
+        member.dirty.borrow().iter().filter_map(Weak::upgrade).collect();
     logs.retain(|log| log.needs_rescue());
     let (journal, shard, log_count) = (ring.layout.dir.display(), member.seat.index, logs.len());
-    logs.iter().for_each(|log| log.note_journal_fault());
+
     while !logs.is_empty() {
         let is_last_attempt = member.is_closing.get();
         for log in &logs {
-            Log { inner: log.clone() }.wait_idle().await;
+            log.clone().idle().await;
         }
         rescue(ring, &logs).await;
         logs.retain(|log| log.needs_rescue());
@@ -53,4 +62,68 @@ pub(super) async fn rescue_after_failure(member: &Member) {
         // Space or descriptors are short.
         let _woken_or_not = reactor::timeout(ring.config.checkpoint_every, member.seat.wakeup.wait()).await;
     }
+}
+
+/// The data of a stranded log that must be on the disk before the journal forgets the log. See [`State::is_stranded`].
+pub(crate) struct Rescue {
+    pub(crate) taken: Taken,
+    pub(crate) active: Option<File>,
+    pub(crate) length: Option<LengthToNote>,
+    pub(crate) dir: PathBuf,
+    /// Batches that the segment lacks and cannot take.
+    pub(crate) left: Vec<(EntryHeader, Bytes)>,
+    /// Error of the attempt to write them to a separate file.
+    pub(crate) failure: Option<io::Error>,
+}
+
+impl Rescue {
+    fn sync(&self) -> io::Result<()> {
+        let closed = self.taken.closed.iter().map(|closed| &closed.log);
+        closed.chain(&self.active).try_for_each(File::sync_data_blocking)
+    }
+
+    /// The journal will forget the receipts of a reused segment.
+    fn note_length(&self) -> io::Result<()> {
+        let Some(LengthToNote { file, length }) = &self.length else {
+            return Ok(());
+        };
+        length.write(file).and_then(|()| file.sync_data_blocking())
+    }
+
+    fn put_aside(&self) -> io::Result<()> {
+        let Some((first, _)) = self.left.first() else {
+            return Ok(());
+        };
+        let log_dir = self.dir.parent().unwrap_or(Path::new("."));
+        let mut writer = AsideWriter::create(log_dir, first.partition)?;
+        for (header, batch) in &self.left {
+            writer.push(header, batch)?;
+        }
+        writer.finish()
+    }
+}
+
+/// Writes the records of all these logs to the disk. An error is a failure of the disk and affects all of them. Blocks;
+
+/// for helper threads.
+fn rescue_all(rescues: &mut [Rescue], file_system: &FileSystem) -> io::Result<()> {
+    rescues.iter().try_for_each(Rescue::sync)?;
+    // This includes directory entries, and files that an earlier, failed sync of these logs had taken.
+    if file_system.can_sync_all() {
+        file_system.sync_all_blocking()?;
+    }
+    for rescue in rescues {
+        // A directory that is missing or unreadable may be the reason why the log is offline, and must not block the journal.
+        if !file_system.can_sync_all()
+            && let Err(error) = reactor::disk::sync_files(&rescue.dir)
+            && is_disk_failure(&error)
+        {
+            return Err(error);
+        }
+        match rescue.note_length().and_then(|()| rescue.put_aside()) {
+            Err(error) if is_disk_failure(&error) => return Err(error),
+            result => rescue.failure = result.err(),
+        }
+    }
+    Ok(())
 }

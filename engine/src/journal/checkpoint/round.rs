@@ -10,13 +10,15 @@ use super::pace::{LOGS_PER_PORTION, Pace};
 use super::rounds::{HandedIn, Round, Step};
 use crate::journal::error::JournalError;
 use crate::journal::ring::Ring;
-use crate::log::flush::{self, Flush, FlushError};
 use crate::planted::{self, Bug};
+use crate::segment::{Flush, FlushError, sync};
 use crate::thresholds;
 
 const LOGS_PER_PORTION_SIMULATED: u64 = 2;
+
 /// The pause after a checkpoint that has left the ring full, for example because a log was running its own sync.
 const AGAIN_WHILE_FULL: Duration = Duration::from_millis(200);
+
 /// How long a checkpoint waits for the journal's disk to note its progress. If that disk hangs, the next checkpoints must still bring
 /// the acknowledged records to the segments. A guess.
 const PROGRESS_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -94,11 +96,11 @@ async fn sync_together(pace: &Pace<'_>, flushes: &mut Vec<Flush>) -> Result<(), 
         return Ok(());
     }
     let file_system = pace.ring.file_system.clone();
-    let are_many = flush::are_many(flushes, &file_system);
+    let are_many = sync::are_many(flushes, &file_system);
     let step = if are_many {
-        flush::write_back
+        sync::write_back
     } else {
-        flush::sync_each
+        sync::sync_each
     };
     let portion_len = thresholds::pick(LOGS_PER_PORTION, LOGS_PER_PORTION_SIMULATED) as usize;
     let mut waiting = std::mem::take(flushes).into_iter();
@@ -113,7 +115,7 @@ async fn sync_together(pace: &Pace<'_>, flushes: &mut Vec<Flush>) -> Result<(), 
     if result.is_err() || !are_many {
         return result;
     }
-    let sync = move |flushes: &mut [Flush]| flush::sync_file_system(flushes, &file_system);
+    let sync = move |flushes: &mut [Flush]| sync::sync_file_system(flushes, &file_system);
     on_helper(pace.due_count(0) > 0, flushes, sync).await
 }
 

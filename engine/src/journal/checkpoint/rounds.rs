@@ -10,14 +10,16 @@ use std::time::Duration;
 use reactor::sync::lock;
 use reactor::{Instant, oneshot};
 
-use crate::journal::wakeup::Wakeup;
-use crate::log::flush::{Flush, FlushError, SlowSyncs};
+use crate::journal::ring::wakeup::Wakeup;
 use crate::planted::{self, Bug};
+use crate::segment::{Flush, FlushError, SlowSyncs};
 
 /// Logs that are handed in wait this long for those of other shards. Their own syncs wait meanwhile, and another shard may be blocked.
 const GATHER_MAX: Duration = Duration::from_millis(100);
+
 /// A shard reports this often that it works on its part.
 pub(super) const ALIVE_EVERY: Duration = Duration::from_millis(500);
+
 /// A shard that has not reported for so long counts as blocked. A saturated disk blocks one for shorter times, and the others would then
 /// wait much longer for their segments than for the brake.
 const BLOCKED_AFTER: Duration = Duration::from_secs(3);

@@ -1,5 +1,5 @@
 use super::*;
-use crate::log::epoch_cache::EpochCache;
+use crate::format::EpochCache;
 
 struct TestLog {
     start: i64,

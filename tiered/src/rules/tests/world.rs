@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use engine::log::tier::RemotePart;
+use engine::format::RemotePart;
 use types::{LeaderEpoch, Offset, Timestamp};
 
 use crate::bucket::Version;

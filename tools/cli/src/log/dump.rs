@@ -4,10 +4,9 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use engine::directory::{MetaProperties, OffsetCheckpoint};
-use engine::log::epoch_cache::EpochCache;
-use engine::log::scrub::Quarantine;
-use engine::log::tier::remote_part::RemoteFile;
-use engine::log::{partition_metadata, producer_snapshot};
+use engine::format::epoch_cache::EpochCache;
+use engine::format::{Quarantine, RemoteFile, partition_metadata};
+use engine::producers::producer_snapshot;
 use serde_json::{Value, json};
 
 use super::files::{self, Kind, LogFile};

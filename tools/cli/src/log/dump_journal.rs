@@ -1,9 +1,9 @@
 //! Prints the frames and entries of a journal file, as text or JSON.
 
 use engine::batch::Batch;
+use engine::format::partition_metadata::to_base64;
 use engine::journal::format::{Entry, EntryKind, entries};
 use engine::journal::scan::{FrameAt, FrameReader, ScanEnd, ScanError};
-use engine::log::partition_metadata::to_base64;
 use reactor::{File, OpenMode};
 use serde_json::{Value, json};
 

@@ -2,10 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use engine::journal::{self, format};
-use engine::log::file_name::{
+use engine::format::file_name::{
     FileKind, FileName, LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, REMOTE_PART, Suffix,
 };
+use engine::journal::{self, format};
 use types::{LeanSort, Offset};
 
 use super::content::Content;

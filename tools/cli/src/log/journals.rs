@@ -5,9 +5,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use engine::directory::{DirName, OffsetCheckpoint};
-use engine::journal::{Journaled, JournaledBatch};
-use engine::log::file_name::{FileKind, FileName, PARTITION_METADATA, REUSED_SEGMENT, Suffix};
-use engine::log::{OpenState, partition_metadata};
+use engine::format::file_name::{FileKind, FileName, PARTITION_METADATA, REUSED_SEGMENT, Suffix};
+use engine::format::partition_metadata;
+use engine::recovery::{Journaled, JournaledBatch, OpenState};
 use reactor::disk;
 use types::{Offset, TopicIdPartition, TopicPartition};
 

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use engine::directory::{MetaProperties, OffsetCheckpoint};
-use engine::log::epoch_cache::EpochCache;
-use engine::log::file_name::LEADER_EPOCH_CHECKPOINT;
-use engine::log::tier::remote_part::RemoteFile;
-use engine::log::{partition_metadata, producer_snapshot};
+use engine::format::epoch_cache::EpochCache;
+use engine::format::file_name::LEADER_EPOCH_CHECKPOINT;
+use engine::format::{RemoteFile, partition_metadata};
+use engine::producers::producer_snapshot;
 use operations::number::counted;
 use serde_json::{Value, json};
 use types::Offset;

@@ -32,7 +32,7 @@ impl Directories {
             .entry((directory, partition.topic))
             .or_insert_with(|| (found, metadata.to_owned()));
         if *expected != found {
-            let to_text = engine::log::partition_metadata::to_base64;
+            let to_text = engine::format::partition_metadata::to_base64;
             let expected = format!("{} as in {}", to_text(*expected), first.display());
             findings.differs(metadata, 0, "topic id", expected, to_text(found));
         }

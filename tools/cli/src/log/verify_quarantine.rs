@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use engine::batch::{BatchHeader, HEADER_BYTES};
-use engine::log::scrub::{BadRange, Quarantine};
+use engine::format::{BadRange, Quarantine};
 use reactor::{File, OpenMode};
 use types::Offset;
 

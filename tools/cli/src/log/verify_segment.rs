@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::vec::IntoIter;
 
 use engine::batch::{Batch, BatchError, Record};
-use engine::log::epoch_cache::{EpochCache, EpochEntry};
+use engine::format::epoch_cache::{EpochCache, EpochEntry};
 use types::{LeaderEpoch, Offset};
 
 use super::content::Content;

@@ -117,7 +117,7 @@ mod tests {
     use super::*;
     use crate::log::journals::Journals;
     use engine::batch::BatchBuilder;
-    use engine::log::ReusedLength;
+    use engine::format::ReusedLength;
     use types::{Offset, Timestamp};
 
     fn batch(base: i64, value_bytes: usize) -> Vec<u8> {

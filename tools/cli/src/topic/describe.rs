@@ -95,7 +95,7 @@ fn to_text(described: &DescribedTopic) -> String {
     let mut text = format!(
         "topic {}  id {}  partitions {}",
         described.topic.name,
-        engine::log::partition_metadata::to_base64(described.topic.id),
+        engine::format::partition_metadata::to_base64(described.topic.id),
         described.topic.partitions.len()
     );
     if let Some(mark) = mark(described) {

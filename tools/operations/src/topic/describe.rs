@@ -35,7 +35,7 @@ pub fn to_json(described: &DescribedTopic) -> Value {
         .collect();
     let mut object = json!({
         "topic": described.topic.name,
-        "id": engine::log::partition_metadata::to_base64(described.topic.id),
+        "id": engine::format::partition_metadata::to_base64(described.topic.id),
         "internal": described.topic.is_internal,
         "configs": Value::Object(configs),
         "partitions": partitions(described).to_json(),

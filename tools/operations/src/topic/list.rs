@@ -91,7 +91,7 @@ impl List {
                     [rate.records_per_second, rate.bytes_per_second].map(|rate| json!(rate.ceil() as u64)),
                 );
             }
-            row.push(json!(engine::log::partition_metadata::to_base64(topic.id)));
+            row.push(json!(engine::format::partition_metadata::to_base64(topic.id)));
             row.extend(links.get(&topic.name).map(|link| json!(link)));
             table.row(row);
         }

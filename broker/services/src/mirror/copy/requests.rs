@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use config::MirrorStop;
-use engine::log::is_disk_full;
+use engine::segment::is_disk_full;
 use metadata::controller::{LedPartition, MirrorChange, MirrorCommand, Request};
 use mirror::Problem;
 use mirror::copy::{Truncation, problems};

@@ -1,6 +1,6 @@
 //! Reasons why an action of the rules has failed.
 
-use engine::log::ScanError;
+use engine::format::ScanError;
 use engine::log::{DeleteRecordsError, DiskFault, ReadError};
 use thiserror::Error;
 use tiered::bucket::BucketError;

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use engine::batch::Batch;
+use engine::format::ScanError;
 use engine::log::Log;
-use engine::log::ScanError;
-use engine::log::tier::{LocalSegment, UploadBatches, UploadSource};
+use engine::segment::LocalSegment;
+use engine::upkeep::{UploadBatches, UploadSource};
 use futures_util::future::{Either, select};
 use tiered::format::{ChunkTable, Entry, Indexes, ObjectName};
 use tiered::rules::Uploaded;

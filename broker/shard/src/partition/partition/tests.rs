@@ -2,9 +2,8 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use config::{BrokerConfig, ConfigView, Overrides, Settings};
-use engine::batch::{self, BatchError};
-use engine::batch::{BatchBuilder, Codec, Compression};
-use engine::log::OpenState;
+use engine::batch::{self, BatchBuilder, BatchError, Codec, Compression};
+use engine::recovery::OpenState;
 use engine::replica::{FollowerFetch, Leader};
 use types::{BrokerEpoch, BrokerId, ErrorCode, PartitionId, Timestamp};
 use uuid::Uuid;

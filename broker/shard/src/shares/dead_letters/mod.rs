@@ -14,7 +14,7 @@ use batch::{Built, Copies, Origin};
 use bytes::BytesMut;
 use coordinator::share::{DeadLetter, ShareKey};
 use engine::batch::BuildError;
-use engine::log::ReaderId;
+use engine::cache::ReaderId;
 use metadata::controller::serves_dead_letters;
 use node::cluster::connection_pool::Purpose;
 use queue::{Queue, QueueError};

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
-use engine::log::is_disk_failure;
+use engine::segment::is_disk_failure;
 use reactor::sync::Notify;
 use types::{BrokerId, ControllerEpoch, Offset, Timestamp};
 

@@ -9,7 +9,7 @@
 
 use std::io;
 
-use engine::log::is_disk_full;
+use engine::segment::is_disk_full;
 use reactor::File;
 
 /// Some 50,000 changes of a leader or an ISR. A guess at what a cluster does until an operator reacts.

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Weak;
 
 use bytes::Bytes;
-use engine::log::{is_disk_failure, is_disk_full};
+use engine::segment::{is_disk_failure, is_disk_full};
 use reactor::{disk, oneshot};
 use types::Offset;
 

@@ -4,7 +4,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use engine::log::is_disk_full;
+use engine::segment::is_disk_full;
 use reactor::{File, OpenMode, disk};
 use serde::{Deserialize, Serialize};
 

@@ -3,8 +3,9 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use engine::batch::{Batch, CRC_START, crc::crc32c};
-use engine::log::{is_disk_failure, is_disk_full};
+use engine::batch::crc::crc32c;
+use engine::batch::{Batch, CRC_START};
+use engine::segment::{is_disk_failure, is_disk_full};
 use reactor::{File, disk};
 use types::Offset;
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use engine::directory::MetaProperties;
-use engine::log::is_disk_failure;
+use engine::segment::is_disk_failure;
 use reactor::sync::Notify;
 use reactor::{Instant, disk, oneshot};
 use types::{Offset, Timestamp};

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
-use engine::log::partition_metadata::to_base64;
+use engine::format::partition_metadata::to_base64;
 use types::{Offset, UuidText};
 use uuid::Uuid;
 

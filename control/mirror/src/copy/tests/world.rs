@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use config::MirrorStop;
 use engine::batch::{Batch, BatchBuilder, Batches};
-use engine::log::epoch_cache::EpochCache;
+use engine::format::epoch_cache::EpochCache;
 use reactor::Instant;
 use types::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 use uuid::Uuid;

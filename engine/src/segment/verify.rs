@@ -1,0 +1,340 @@
+//! Verifies one segment on a helper thread: the CRC of every batch, and where the log continues after damage.
+//!
+//! After a bad batch, there are two ways to find the next good one. Both need a second proof, because the length of the
+//! bad batch may be wrong, and a record may contain a copy of another batch:
+//! - Skip the length that the bad batch names. From there, the headers must lead exactly to the next entry of the
+//!   offset index, or to the end of the segment.
+//! - Take the next entry of the offset index that points at a valid batch. Its last offset must be the one in the
+//!   entry.
+//!
+//! Otherwise, the rest of the segment is bad.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use reactor::{File, disk};
+
+use crate::batch::crc::crc32c_append;
+use crate::batch::{BatchHeader, CRC_START, HEADER_BYTES};
+use crate::format::{
+    BULK_BYTES, BadRange, ByteSource, Damage, DamageAt, EpochCache, FileKind, OffsetIndex, Quarantine,
+    SCAN_BYTES, ScanError, Window, relative, walkable_size,
+};
+use types::{LeaderEpoch, Offset};
+
+/// A file that is read once, and leaves the page cache as it was.
+pub(crate) struct OnceRead(pub(crate) File);
+
+impl ByteSource for OnceRead {
+    fn read_at(&self, buf: &mut [u8], position: u64) -> io::Result<usize> {
+        self.0.read_once_at(buf, position)
+    }
+}
+
+/// The progress of verifying one segment.
+#[derive(Debug)]
+pub(crate) struct Verification {
+    pub(crate) log: PathBuf,
+    pub(super) index: PathBuf,
+    pub(crate) base_offset: Offset,
+    /// Base offset of the next segment.
+    pub(crate) end: Offset,
+    pub(crate) size_bytes: u64,
+    pub(super) position: u64,
+    pub(crate) next_offset: Offset,
+    pub(crate) batches: u64,
+    pub(crate) quarantine: Quarantine,
+    pub(crate) first_damage: Option<DamageAt>,
+    /// Offsets are missing between two valid batches, as after a compaction.
+    pub(crate) has_inner_gap: bool,
+    /// The epochs that the batches must have. Empty: they are not checked.
+    pub(crate) epochs: EpochCache,
+    pub(crate) false_epoch: Option<Offset>,
+}
+
+/// The result of one slice.
+#[derive(Copy, Clone, Debug)]
+pub(crate) struct Step {
+    pub(crate) bytes: u64,
+    pub(crate) is_done: bool,
+}
+
+impl Verification {
+    /// For the first `size_bytes` of a segment, which have these offsets.
+    pub(crate) fn new(log: PathBuf, index: PathBuf, offsets: Range<Offset>, size_bytes: u64) -> Verification {
+        Verification {
+            log,
+            index,
+            base_offset: offsets.start,
+            end: offsets.end,
+            size_bytes,
+            position: 0,
+            next_offset: offsets.start,
+            batches: 0,
+            quarantine: Quarantine::default(),
+            first_damage: None,
+            has_inner_gap: false,
+            epochs: EpochCache::default(),
+            false_epoch: None,
+        }
+    }
+
+    /// Counts the offsets behind the last batch as lost, once the job is done.
+    pub(crate) fn quarantine_gap(&mut self) {
+        if self.next_offset < self.end {
+            self.quarantine.push(BadRange {
+                position: self.size_bytes,
+                end: self.size_bytes,
+                first_offset: self.next_offset,
+                next_offset: self.end,
+            });
+        }
+    }
+
+    /// Verifies about `slice_bytes` more.
+    pub(crate) fn step(&mut self, slice_bytes: u64) -> io::Result<Step> {
+        let file = File::open_once(&self.log)?;
+        let from = self.position;
+        let source = OnceRead(file);
+        let mut window = Window::new(&source, self.size_bytes, BULK_BYTES);
+        while self.position < self.size_bytes && self.position - from < slice_bytes {
+            match self.verify(&mut window, self.position) {
+                Ok(good) => self.pass(good),
+                Err(damage) => {
+                    self.damaged(&source, damage);
+                    window = Window::new(&source, self.size_bytes, BULK_BYTES);
+                }
+            }
+        }
+        Ok(Step {
+            bytes: self.position - from,
+            is_done: self.position >= self.size_bytes,
+        })
+    }
+
+    fn pass(&mut self, good: Good) {
+        self.batches += 1;
+        let (base_offset, epoch) = (good.header.base_offset(), good.header.leader_epoch());
+        let follows_damage = self
+            .quarantine
+            .ranges()
+            .last()
+            .is_some_and(|last| last.end == self.position);
+        self.has_inner_gap |= base_offset > self.next_offset && !follows_damage;
+        if epoch != LeaderEpoch::NONE
+            && self
+                .epochs
+                .epoch_of(base_offset)
+                .is_some_and(|known| known != epoch)
+        {
+            self.false_epoch.get_or_insert(base_offset);
+        }
+        self.quarantine
+            .good_from(self.position, good.header.base_offset());
+        self.position = good.end;
+        self.next_offset = good.header.next_offset();
+    }
+
+    fn damaged(&mut self, source: &OnceRead, damage: DamageAt) {
+        // The memory may be damaged, and not the disk: read the batch from the disk again.
+        source.0.drop_cached();
+        let mut window = Window::new(source, self.size_bytes, SCAN_BYTES);
+        if let Ok(good) = self.verify(&mut window, self.position) {
+            tracing::warn!(log = %self.log.display(), %damage, "damaged in the page cache, not on the disk");
+            return self.pass(good);
+        }
+        let end = self.resume(source);
+        // The range lasts to the end of the segment until a good batch follows. The next expected offset does not
+        // change. Otherwise, after two bad batches in a row, the offset of every later good batch would seem to fall.
+        self.quarantine.push(BadRange {
+            position: self.position,
+            end,
+            first_offset: self.next_offset,
+            next_offset: self.end,
+        });
+        self.first_damage.get_or_insert(damage);
+        self.position = end;
+    }
+
+    /// Checks the batch at `position`: header, place between its neighbours, CRC.
+    fn verify(&self, window: &mut Window<'_, OnceRead>, position: u64) -> Result<Good, DamageAt> {
+        let at = |damage| DamageAt { position, damage };
+        let unreadable = |error: io::Error| at(Damage::Unreadable { kind: error.kind() });
+        let remaining = self.size_bytes.saturating_sub(position);
+        let bytes = window.bytes(position, HEADER_BYTES).map_err(unreadable)?;
+        let Some(header) = BatchHeader::peek(bytes).copied() else {
+            return Err(at(Damage::Torn {
+                expected: HEADER_BYTES as u64,
+                found: remaining,
+            }));
+        };
+        let size_bytes = walkable_size(&header, remaining).map_err(at)?;
+        self.check_place(&header).map_err(at)?;
+        let end = position + size_bytes;
+        let mut from = position + CRC_START as u64;
+        let mut crc = 0;
+        while from < end {
+            let wanted = usize::try_from(end - from).unwrap_or(usize::MAX);
+            let bytes = window.bytes(from, wanted).map_err(unreadable)?;
+            if bytes.is_empty() {
+                return Err(at(Damage::Torn {
+                    expected: size_bytes,
+                    found: from - position,
+                }));
+            }
+            crc = crc32c_append(crc, bytes);
+            from += bytes.len() as u64;
+        }
+        if crc != header.crc() {
+            return Err(at(Damage::Crc {
+                stored: header.crc(),
+                computed: crc,
+            }));
+        }
+        // Base offsets lie outside the CRC. If two batches overlap, the one with a gap before it has the wrong offset.
+        if header.base_offset() > self.next_offset
+            && let Ok(Some(next)) = window.header(end)
+            && next.header.base_offset() < header.next_offset()
+        {
+            return Err(at(Damage::OffsetFalls {
+                expected: header.next_offset(),
+                found: next.header.base_offset(),
+            }));
+        }
+        Ok(Good { header, end })
+    }
+
+    /// Checks base offset and length, which lie outside the CRC: they must fit between the neighbours.
+    fn check_place(&self, header: &BatchHeader) -> Result<(), Damage> {
+        if header.last_offset_delta() < 0 {
+            return Err(Damage::OffsetDelta {
+                found: header.last_offset_delta(),
+            });
+        }
+        if header.base_offset() < self.next_offset {
+            return Err(Damage::OffsetFalls {
+                expected: self.next_offset,
+                found: header.base_offset(),
+            });
+        }
+        if header.next_offset() > self.end || relative(self.base_offset, header.last_offset()).is_none() {
+            return Err(Damage::OffsetRange {
+                base: self.base_offset,
+                found: header.last_offset(),
+            });
+        }
+        Ok(())
+    }
+
+    /// Position at which the log continues after the bad batch at the current position.
+    fn resume(&self, source: &OnceRead) -> u64 {
+        let index = disk::read(&self.index)
+            .ok()
+            .and_then(|bytes| OffsetIndex::parse(&bytes, self.size_bytes).ok())
+            .unwrap_or_default();
+        let mut window = Window::new(source, self.size_bytes, SCAN_BYTES);
+        if let Some(next) = self.by_length(&mut window, &index) {
+            return next;
+        }
+        let behind = index
+            .entries()
+            .iter()
+            .filter(|entry| u64::from(entry.position) > self.position);
+        for entry in behind {
+            let position = entry.position.into();
+            let named = self.base_offset.saturating_add(entry.relative_offset.into());
+            if let Ok(good) = self.verify(&mut window, position)
+                && good.header.last_offset() == named
+            {
+                return position;
+            }
+        }
+        self.size_bytes
+    }
+
+    /// End of the bad batch by its own length, if the headers from there lead to the next index entry or the end of the
+    /// segment.
+    fn by_length(&self, window: &mut Window<'_, OnceRead>, index: &OffsetIndex) -> Option<u64> {
+        let bad = window.header(self.position).ok()??;
+        let next = bad.end();
+        let goal = index
+            .entries()
+            .iter()
+            .map(|entry| u64::from(entry.position))
+            .find(|position| *position >= next)
+            .unwrap_or(self.size_bytes);
+        let mut position = next;
+        while position < goal {
+            position = match window.header(position) {
+                Ok(Some(batch)) => batch.end(),
+                Ok(None) | Err(ScanError::Io(_) | ScanError::Damaged(_)) => return None,
+            };
+        }
+        (position == goal).then_some(next)
+    }
+}
+
+/// A valid batch.
+struct Good {
+    header: BatchHeader,
+    end: u64,
+}
+
+pub(crate) fn save_quarantine(path: &Path, quarantine: &Quarantine) -> io::Result<()> {
+    if !quarantine.is_empty() {
+        return disk::write_atomic(path, &quarantine.encode());
+    }
+    match disk::remove_file(path) {
+        Ok(()) => path.parent().map_or(Ok(()), disk::sync_dir),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+/// Verifies a closed segment for recovery, and stores its bad ranges. `end` is the base offset of the next one. Blocking.
+pub(crate) fn quarantine_now(
+    dir: &Path,
+    base_offset: Offset,
+    end: Offset,
+    size_bytes: u64,
+) -> io::Result<Quarantine> {
+    let path = |kind: FileKind| kind.path(dir, base_offset);
+    let mut job = Verification::new(
+        path(FileKind::Log),
+        path(FileKind::OffsetIndex),
+        base_offset..end,
+        size_bytes,
+    );
+    job.step(u64::MAX)?;
+    if let Err(error) = save_quarantine(&path(FileKind::Quarantine), &job.quarantine) {
+        // The scrubber finds the ranges again.
+        tracing::warn!(log = %job.log.display(), %error, "quarantine not written");
+    }
+    Ok(job.quarantine)
+}
+
+/// Reads the quarantine files of `segments`. Ignores a file that is unreadable or invalid.
+pub(crate) fn load_quarantines(
+    dir: &Path,
+    segments: impl Iterator<Item = Offset>,
+) -> BTreeMap<Offset, Quarantine> {
+    let mut quarantines = BTreeMap::new();
+    for base_offset in segments {
+        let path = FileKind::Quarantine.path(dir, base_offset);
+        let parsed = disk::read(&path)
+            .map_err(|error| error.to_string())
+            .and_then(|bytes| Quarantine::parse(&bytes).map_err(|error| error.to_string()));
+        match parsed {
+            Ok(quarantine) => {
+                tracing::warn!(path = %path.display(), ranges = quarantine.ranges().len(), "segment has bad ranges");
+                quarantines.insert(base_offset, quarantine);
+            }
+            Err(error) => {
+                tracing::warn!(path = %path.display(), error, "quarantine not read, the scrubber will find it again");
+            }
+        }
+    }
+    quarantines
+}

@@ -1,0 +1,4 @@
+//! Brings batches to the disk: direct writes, write-back and fsync.
+
+pub(super) mod direct;
+pub(crate) mod sync;

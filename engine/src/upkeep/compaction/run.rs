@@ -1,0 +1,246 @@
+//! Runs a compaction in rounds, groups and slices. A helper thread does the work; the shard only swaps segments.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::cleaner::{self, CleanGroup, Cleaned, Cleaning, Unpublished};
+use super::mapping::Mapping;
+use super::plan::Plan;
+use super::transactions::Transactions;
+use super::{CompactError, Compacted, Purging};
+use crate::log::Log;
+use crate::segment::{Step, copy_of, is_shortage, trash};
+use crate::upkeep::pace::Pace;
+use types::{Offset, Timestamp};
+
+/// Pause before the directory is synced again after a shortage, such as no free descriptor.
+const SYNC_AGAIN_AFTER: Duration = Duration::from_millis(100);
+
+/// Work in slices, because other tasks share its thread.
+trait Sliced: Send + Sized + 'static {
+    fn step(&mut self, slice_bytes: u64) -> Result<Step, CompactError>;
+
+    /// Called after a failed step. No other step follows.
+    fn abandon(&mut self) {}
+}
+
+impl Sliced for Mapping {
+    fn step(&mut self, slice_bytes: u64) -> Result<Step, CompactError> {
+        Mapping::step(self, slice_bytes)
+    }
+}
+
+impl Sliced for Cleaning {
+    fn step(&mut self, slice_bytes: u64) -> Result<Step, CompactError> {
+        Cleaning::step(self, slice_bytes)
+    }
+
+    fn abandon(&mut self) {
+        Cleaning::abandon(self);
+    }
+}
+
+impl Log {
+    /// Compacts the log if it is due. `None` if it is not due, or if a compaction is already running.
+    pub async fn compact(&self, now: Timestamp) -> Result<Option<Compacted>, CompactError> {
+        self.compact_with(now, Purging::Allowed).await
+    }
+
+    /// [`Log::compact`] for a log with other replicas, which may still need its tombstones and markers.
+    pub async fn compact_with(
+        &self,
+        now: Timestamp,
+        purging: Purging,
+    ) -> Result<Option<Compacted>, CompactError> {
+        let plan = {
+            let mut state = self.inner.state.borrow_mut();
+            state.check_online()?;
+            let log_start = state.log_start;
+            if state.compaction.is_running {
+                return Ok(None);
+            }
+            match state.plan_compaction(now, purging) {
+                Ok(Some(plan)) => {
+                    state.compaction.is_running = true;
+                    plan
+                }
+                Ok(None) => return Ok(None),
+                Err(error) => return Err(state.compact_error(log_start, error)),
+            }
+        };
+        let guard = Running(self);
+        let compacted = self.compact_rounds(plan, now).await;
+        drop(guard);
+        match compacted {
+            Ok(compacted) => Ok(Some(compacted)),
+            Err(error) => Err(self.stopped_by(error, now).await),
+        }
+    }
+
+    async fn compact_rounds(&self, plan: Plan, now: Timestamp) -> Result<Compacted, CompactError> {
+        let mut compacted = Compacted {
+            cleaned_to: plan.first_dirty,
+            ..Default::default()
+        };
+        let mut pace = Pace::new(self.config().cleaner_bytes_per_second);
+        while compacted.cleaned_to < plan.uncleanable {
+            let first_dirty = compacted.cleaned_to;
+            let round = self
+                .compact_round(plan, first_dirty, now, &mut pace, &mut compacted)
+                .await;
+            match round {
+                Ok(round_end) if round_end > first_dirty => {
+                    compacted.rounds += 1;
+                    compacted.cleaned_to = round_end;
+                    self.inner.state.borrow_mut().compaction.cleaned_to = Some(round_end);
+                }
+                Ok(_) => break, // retention deleted everything that was left to compact
+                // Retention deleted a segment during the compaction, which ends here.
+                Err(CompactError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => break,
+                Err(error) => return Err(error),
+            }
+        }
+        let sources = self.inner.state.borrow().sources(plan.uncleanable);
+        compacted.segments_after = sources.len();
+        compacted.bytes_after = sources.iter().map(|source| source.size_bytes).sum();
+        Ok(compacted)
+    }
+
+    /// Runs one round: maps as many dirty keys as the memory holds, and rewrites all segments. Returns the end of the
+    /// round.
+    async fn compact_round(
+        &self,
+        plan: Plan,
+        first_dirty: Offset,
+        now: Timestamp,
+        pace: &mut Pace,
+        compacted: &mut Compacted,
+    ) -> Result<Offset, CompactError> {
+        let (sources, cleaner, end_offset) = {
+            let state = self.inner.state.borrow();
+            state.check_online()?;
+            let cleaner = Arc::new(state.cleaner(now, plan.purging));
+            (state.sources(plan.uncleanable), cleaner, state.end_offset)
+        };
+        // Commit first: the cleaner keeps only the last batch of each producer, which may lie behind the compacted
+        // part. If a power cut removed it, the acknowledged batch before it would already be gone, with its sequence.
+        if self.commit(end_offset).await.is_err() {
+            self.inner.state.borrow().check_online()?;
+            return Ok(first_dirty); // the log was truncated
+        }
+        if compacted.rounds == 0 {
+            compacted.segments_before = sources.len();
+            compacted.bytes_before = sources.iter().map(|source| source.size_bytes).sum();
+        }
+        let mapping = Mapping::new(cleaner.clone(), sources.clone().into(), first_dirty);
+        let map = Arc::new(self.in_slices(mapping, pace).await?.finish());
+        let round_end = map.end_offset();
+        if round_end <= first_dirty {
+            return Ok(round_end);
+        }
+        let group_bytes = u64::from(self.config().segment_bytes);
+        let mut transactions = Transactions::default();
+        for group in cleaner::group(&sources, round_end, group_bytes) {
+            let cleaning = Cleaning::new(cleaner.clone(), group, map.clone(), transactions);
+            let (group, cleaned, known) = self.in_slices(cleaning, pace).await?.finish();
+            transactions = known;
+            if let Some(cleaned) = cleaned {
+                self.exchange(&group, cleaned).await?;
+            }
+        }
+        Ok(round_end)
+    }
+
+    /// Runs the job slice by slice, at the log's rate.
+    async fn in_slices<J: Sliced>(&self, job: J, pace: &mut Pace) -> Result<J, CompactError> {
+        let mut job = job;
+        loop {
+            let slice_bytes = pace.slice_bytes();
+            let (back, step) = reactor::background_upkeep(move || {
+                let step = job.step(slice_bytes);
+                if step.is_err() {
+                    job.abandon();
+                }
+                (job, step)
+            })
+            .await;
+            job = back;
+            let step = step.map_err(|error| self.give_up_if_unpublished(error))?;
+            if step.is_done {
+                return Ok(job);
+            }
+            pace.spend(step.bytes).await;
+            let online = self.inner.state.borrow().check_online();
+            if let Err(fault) = online {
+                reactor::background_upkeep(move || job.abandon()).await;
+                return Err(fault.into());
+            }
+        }
+    }
+
+    fn give_up_if_unpublished(&self, error: CompactError) -> CompactError {
+        match error {
+            CompactError::Io { source, .. } if Unpublished::is_cause_of(&source) => {
+                let fault = self.inner.state.borrow_mut().fail("compact", copy_of(&source));
+                CompactError::Offline(fault)
+            }
+            error => error,
+        }
+    }
+
+    async fn exchange(&self, group: &CleanGroup, cleaned: Cleaned) -> Result<(), CompactError> {
+        let base_offset = cleaned.base_offset;
+        let (swapped, delay_ms) = {
+            let mut state = self.inner.state.borrow_mut();
+            state.check_online()?;
+            // The id changes in the same step as the records that followers get.
+            if let Some(purge) = cleaned.purge {
+                state.replace_purge(purge);
+            }
+            let swapped = state.swap_in(group, cleaned);
+            let swapped = swapped.map_err(|error| state.fail("swap compacted segment", error))?;
+            (swapped, state.config.file_delete_delay_ms)
+        };
+        let Some(swapped) = swapped else {
+            return Ok(()); // a source is gone, so nothing was swapped
+        };
+        trash::unlink_later(swapped.discarded, delay_ms);
+        let dir = self.dir();
+        let synced = loop {
+            let dir = dir.clone();
+            match reactor::background(move || reactor::disk::sync_dir(&dir)).await {
+                Err(error) if is_shortage(&error) => reactor::sleep(SYNC_AGAIN_AFTER).await,
+                synced => break synced,
+            }
+        };
+        let mut state = self.inner.state.borrow_mut();
+        state.check_online()?;
+        let finished = synced.and_then(|()| state.finish_swap(base_offset, swapped.segment_id));
+        finished.map_err(|error| state.fail("swap compacted segment", error))?;
+        Ok(())
+    }
+
+    /// Handles a segment that cannot be read to its end. Compaction stops before it from now on and does not retry. The
+    /// scrubber checks the segment at once.
+    async fn stopped_by(&self, error: CompactError, now: Timestamp) -> CompactError {
+        let segment = match &error {
+            CompactError::Damaged { segment, .. } | CompactError::Undecodable { segment, .. } => *segment,
+            CompactError::Offline(_) | CompactError::Io { .. } => return error,
+        };
+        self.inner.state.borrow_mut().compaction.stop = Some(segment);
+        if let Err(fault) = self.scrub_segment(segment, now).await {
+            return fault.into();
+        }
+        error
+    }
+}
+
+/// Allows the next compaction, even if the future of this one is dropped before its end.
+struct Running<'a>(&'a Log);
+
+impl Drop for Running<'_> {
+    fn drop(&mut self) {
+        self.0.inner.state.borrow_mut().compaction.is_running = false;
+    }
+}
