@@ -12,8 +12,7 @@ use engine::format::epoch_cache::EpochEntry;
 use engine::format::{
     AbortedTransaction, CheckStart, check_segment, checkpoint, partition_metadata, transaction_index,
 };
-use engine::log::Appended;
-use engine::producers::{ProducerStates, producer_snapshot};
+use engine::producers::{ProducerBatch, ProducerStates, producer_snapshot};
 use metadata::quorum::{ElectionState, ReplicaKey};
 use metadata::store::kraft::encode_election_state;
 use metadata::store::shared::Position;
@@ -239,7 +238,7 @@ fn segment_and_files(seeds: &mut Seeds) -> io::Result<()> {
         .iter()
         .map(|entry| format!("{} {}", entry.epoch, entry.start_offset));
     let mut producers = ProducerStates::new(checked.next_offset);
-    producers.record(&Appended {
+    producers.record(&ProducerBatch {
         producer: BatchProducer {
             id: ProducerId(9),
             epoch: ProducerEpoch(0),

@@ -15,12 +15,10 @@ use crate::thresholds;
 
 /// The reserves take this part of the limit. A reserve must last for the second that an idle borrower needs to free memory.
 const PART_FOR_RESERVES: u64 = 8;
-
 /// The smallest reserve. With less, a cache does not use its arena. A limit below this size for each shard
 /// has no pool.
 const RESERVE_BYTES_MIN: u64 = 32 << 20;
 const RESERVE_BYTES_MIN_SIMULATED: u64 = 64 << 10;
-
 /// A growing cache renews its loan this often before it would have used up its reserve.
 const RENEWALS_PER_RESERVE: u64 = 8;
 

@@ -5,6 +5,7 @@
 
 mod budget;
 mod readers;
+mod recent;
 mod record_cache;
 mod slice;
 mod tail_cache;
@@ -14,7 +15,7 @@ pub use readers::{AbsentConsumer, ReaderId};
 pub use record_cache::{CacheMetrics, RecordCache};
 pub use slice::ReadSlice;
 
-pub(crate) use readers::{Claim, Readers};
-pub(crate) use record_cache::{CHUNKS_PER_TURN, CacheShare, CachedLog, Kept};
+pub(crate) use recent::{RecentRecords, TailLimits};
+pub(crate) use record_cache::CachedLog;
 pub(crate) use slice::Span;
 pub(crate) use tail_cache::{CachedPiece, TailCache, Unwritten, Written};

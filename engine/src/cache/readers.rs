@@ -18,29 +18,22 @@ use types::Offset;
 /// Older records leave the memory even if there is room, so that an idle broker becomes small again. It is also the time for
 /// which an absent consumer is expected. One that returns after a quarter of an hour has five minutes to read its backlog.
 pub(super) const AGE_MAX: Duration = Duration::from_secs(20 * 60);
-
 /// Readers remembered per log. Further ones replace absent ones, or those that are furthest ahead, whose records stay anyway.
 const READERS_MAX: usize = 16;
-
 /// A reader may be silent for this time, and for [`SILENCE_FACTOR`] times as long as it has been reading. So a tool that
 /// looks at a few records and stays connected soon counts as absent. Twice the default `fetch.max.wait.ms`.
 const SILENCE_MIN: Duration = Duration::from_secs(1);
 const SILENCE_FACTOR: u32 = 10;
-
 /// Covers a pause of a minute.
 const SILENCE_MAX: Duration = Duration::from_secs(90);
-
 /// The most time that a successor gets after a reader has disconnected. A guess.
 const SUCCESSION_MAX: Duration = Duration::from_secs(10);
-
 /// A successor begins at the committed offset, which may be this much older than the last read. Twice the default
 /// `auto.commit.interval.ms`.
 const COMMIT_DELAY_MAX: Duration = Duration::from_secs(10);
-
 /// A log that has written this much since its last read counts as unread.
 const UNREAD_BYTES: u64 = 4 << 20;
 const UNREAD_BYTES_SIMULATED: u64 = 32 << 10;
-
 /// The rate of a log is measured over one to two of these periods.
 const RATE_PERIOD: Duration = Duration::from_secs(10);
 
@@ -234,7 +227,7 @@ impl Readers {
         self.intake = Some(Intake { earlier, later, last });
     }
 
-    pub(crate) fn has_present(&self, now: Instant) -> bool {
+    pub(super) fn has_present(&self, now: Instant) -> bool {
         self.readers.iter().any(|reader| reader.is_present(now))
     }
 
@@ -245,7 +238,7 @@ impl Readers {
     }
 
     /// Whether the log has been written for a while, and nobody reads it.
-    pub(crate) fn is_unread(&self, now: Instant) -> bool {
+    pub(super) fn is_unread(&self, now: Instant) -> bool {
         self.bytes_since_read >= thresholds::pick(UNREAD_BYTES, UNREAD_BYTES_SIMULATED) && !self.has_any(now)
     }
 
@@ -316,7 +309,7 @@ impl Readers {
     }
 
     /// The least offset from `first` on that a reader will ask for next.
-    pub(crate) fn next_wanted(&self, now: Instant, first: Offset) -> Option<Offset> {
+    pub(super) fn next_wanted(&self, now: Instant, first: Offset) -> Option<Offset> {
         let present = self.readers.iter().filter(|reader| reader.is_present(now));
         // One whose last read came from the file counts, too. Otherwise it would miss the memory again and again.
         let near = present.filter(|reader| reader.read.end >= first);

@@ -28,33 +28,25 @@ use types::Offset;
 /// Memory for the newest records of all shards together, which need no reader. It lasts 30 ms at 1 GB/s.
 const NEWEST_BYTES: u64 = 32 << 20;
 const NEWEST_BYTES_SIMULATED: u64 = 64 << 10;
-
 /// The least of it for one shard: a write of Kafka's largest default batch.
 const NEWEST_BYTES_MIN: u64 = 1 << 20;
-
 /// The newest records take at most this part of the limit. The rest is for readers that are behind.
 const PART_FOR_NEWEST_MAX: u64 = 4;
-
 /// Interval of looking for records that are deleted, too old or without a reader, and for a lower limit.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-
 /// Step in which the memory grows and is reused. Writes of 1 MiB leave 6 % of it unused on average.
 const REGION_BYTES: u64 = 8 << 20;
 const REGION_BYTES_SIMULATED: u64 = 16 << 10;
-
 /// The least step while the cache is small. With full regions, 32 shards would take a gigabyte for their newest records.
 const SMALL_REGION_BYTES_MIN: u64 = 256 << 10;
-
 /// A cache for fewer regions leaves the batches outside of the arena, and the newest records fill at least as many small
 /// ones. Partly used regions would otherwise take most of the room.
 const REGIONS_MIN: u64 = 4;
-
 /// Unused memory returns to the kernel at this rate. The host of a virtual machine may stop it while it takes memory back:
 /// for 0.4 s after gigabytes at once. With 64 MiB each second, other streams had a p99 of 70 to 170 ms.
 const RETURNED_BYTES_PER_SECOND: u64 = 16 << 20;
-
 /// Chunks that are examined or dropped in a row before other tasks get a turn; up to 10 us each.
-pub(crate) const CHUNKS_PER_TURN: usize = 32;
+pub(super) const CHUNKS_PER_TURN: usize = 32;
 
 /// A log with batches in the cache.
 pub(crate) trait CachedLog {
@@ -126,11 +118,11 @@ pub(crate) struct CacheShare {
 pub(crate) struct Kept {
     pub(crate) bytes: u64,
     /// Memory of the records outside of the arena.
-    pub(crate) heap_bytes: u64,
+    pub(super) heap_bytes: u64,
 }
 
 impl Kept {
-    pub(crate) fn with(self, other: Kept) -> Kept {
+    pub(super) fn with(self, other: Kept) -> Kept {
         Kept {
             bytes: self.bytes + other.bytes,
             heap_bytes: self.heap_bytes + other.heap_bytes,
@@ -207,7 +199,7 @@ impl RecordCache {
     }
 
     /// The largest lag for which this shard keeps records. With its present limit instead, an empty cache would never grow.
-    pub(crate) fn attainable_bytes(&self) -> u64 {
+    pub(super) fn attainable_bytes(&self) -> u64 {
         self.shared.allowance.attainable_bytes()
     }
 
@@ -216,7 +208,7 @@ impl RecordCache {
     }
 
     /// Whether a chunk stays although its log has no reader.
-    pub(crate) fn is_newest(&self, chunk: &Chunk) -> bool {
+    pub(super) fn is_newest(&self, chunk: &Chunk) -> bool {
         self.shared.is_newest(chunk)
     }
 
@@ -234,7 +226,7 @@ impl RecordCache {
     }
 
     /// The empty share of a log.
-    pub(crate) fn share(&self, log: Weak<dyn CachedLog>) -> CacheShare {
+    pub(super) fn share(&self, log: Weak<dyn CachedLog>) -> CacheShare {
         CacheShare {
             cache: self.clone(),
             log,
@@ -310,7 +302,7 @@ impl CacheShare {
     }
 
     /// Whether the oldest chunk stays only because of a reader.
-    pub(crate) fn is_kept_for_reader(&self) -> bool {
+    pub(super) fn is_kept_for_reader(&self) -> bool {
         self.listed != Claim::Newest
     }
 
@@ -373,7 +365,7 @@ impl Chunk {
         reactor::now().saturating_since(self.written)
     }
 
-    pub(crate) fn has_expired(&self, now: Instant) -> bool {
+    pub(super) fn has_expired(&self, now: Instant) -> bool {
         now.saturating_since(self.written) > AGE_MAX
     }
 }

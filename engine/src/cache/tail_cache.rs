@@ -60,8 +60,6 @@ pub(crate) struct TailCache {
     cached_bytes: u64,
     /// The file has all bytes before this position.
     written: u64,
-    /// The journal will call the log to write its tail.
-    pub(crate) is_queued: bool,
     /// End of the direct write that is in flight. It began at `written`. Nobody else may write to the file.
     in_flight_to: Option<u64>,
     /// The last write to the file, if it was a direct one. The next one begins with its last block.
@@ -87,7 +85,6 @@ pub(crate) struct WrittenBatches(VecDeque<VecDeque<Held>>);
 
 /// Batches freed in a row before other tasks get a turn; about 50 ns each.
 const FREED_PER_TURN: usize = 1024;
-
 /// Bytes freed in a row. The allocator may return those of large batches to the kernel at once.
 const FREED_BYTES_PER_TURN: usize = 4 << 20;
 
@@ -402,7 +399,7 @@ impl TailCache {
     }
 
     /// Drops the oldest written batches while they are below `offset` and the cache has more than `kept_bytes` bytes.
-    pub(crate) fn shrink_below(&mut self, offset: Offset, kept_bytes: u64) {
+    pub(super) fn shrink_below(&mut self, offset: Offset, kept_bytes: u64) {
         while self.held_bytes > kept_bytes
             && self.oldest().is_some_and(|oldest| oldest.next_offset <= offset)
             && let Some(first) = self.pop_oldest()

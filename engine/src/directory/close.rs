@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use reactor::disk;
 use types::{BrokerEpoch, TopicPartition};
 
-use super::clean_shutdown;
 use super::data_directory::{DirectoryError, PartitionCheckpoint};
+use super::files::clean_shutdown;
 use super::log_directory::LogDirectory;
 use crate::journal::{self, JOURNAL_DIR, JournalError};
 

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use reactor::{File, OpenMode, disk};
 use uuid::Uuid;
 
-use crate::format::{FileKind, FileName, NAME_BYTES_MAX, PARTITION_METADATA, Suffix, partition_metadata};
+use super::dir_name::with_suffix;
+use crate::format::{FileKind, FileName, PARTITION_METADATA, Suffix, partition_metadata};
 use crate::log::Log;
 use crate::segment::{is_disk_full, trash};
 
@@ -86,15 +87,10 @@ fn rename(dir: &Path) -> io::Result<Option<PathBuf>> {
 /// Suffix of a partition directory that is being deleted.
 pub const DELETE_DIR_SUFFIX: &str = "-delete";
 
-/// `topic-partition.<uuid>-delete`. The topic is shortened if the name would be too long.
+/// `topic-partition.<uuid>-delete`.
 fn aside_dir_name(partition: &str) -> String {
-    let (topic, number) = partition.rsplit_once('-').unwrap_or((partition, "0"));
     let id = Uuid::from_u64_pair(reactor::random_u64(), reactor::random_u64());
-    let suffix = format!("-{number}.{}{DELETE_DIR_SUFFIX}", id.simple());
-    let room = NAME_BYTES_MAX.saturating_sub(suffix.len()).min(topic.len());
-    // Topic names are ASCII. In any other name, `room` may fall inside a character; then the topic is left out.
-    let topic = topic.get(..room).unwrap_or_default();
-    format!("{topic}{suffix}")
+    with_suffix(partition, &format!(".{}{DELETE_DIR_SUFFIX}", id.simple()))
 }
 
 /// Removes a partition's directory that could not be renamed, because its parent needs a new block for the longer name. After a
@@ -219,6 +215,6 @@ mod tests {
             "{name}"
         );
         let long = aside_dir_name(&format!("{}-7", "t".repeat(249)));
-        assert!(long.len() <= NAME_BYTES_MAX && long.contains("-7."), "{long}");
+        assert!(long.len() <= 255 && long.contains("-7."), "{long}");
     }
 }

@@ -9,10 +9,10 @@ use reactor::disk::{self, DirLock};
 use thiserror::Error;
 use uuid::Uuid;
 
-use super::clean_shutdown;
 use super::dir_name::DirName;
-use super::meta_properties::{MetaProperties, MetaPropertiesError};
-use super::offset_checkpoint::OffsetCheckpoint;
+use super::files::clean_shutdown;
+use super::files::meta_properties::{MetaProperties, MetaPropertiesError};
+use super::files::offset_checkpoint::OffsetCheckpoint;
 use crate::format::{CheckpointError, PARTITION_METADATA, partition_metadata};
 use crate::journal::JournalError;
 use crate::log::DiskFault;

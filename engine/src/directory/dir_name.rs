@@ -1,16 +1,22 @@
 //! Names of partition directories.
 
+use crate::format::NAME_BYTES_MAX;
 use types::{PartitionId, TopicPartition};
 
 /// Distinguishes our unfinished copies from Kafka's, which only Kafka can finish.
 const FUTURE_MARK: &str = "ringlog-";
 
-/// The directory name for an unfinished copy. The topic is shortened if the name would be too long.
+/// The directory name for an unfinished copy.
 pub fn future_dir_name(partition: &str, id: uuid::Uuid) -> String {
-    const NAME_BYTES_MAX: usize = 255;
+    with_suffix(partition, &format!(".{FUTURE_MARK}{}-future", id.simple()))
+}
+
+/// Appends `suffix` to `topic-partition`. The topic is shortened if the name would be too long.
+pub(super) fn with_suffix(partition: &str, suffix: &str) -> String {
     let (topic, number) = partition.rsplit_once('-').unwrap_or((partition, "0"));
-    let suffix = format!("-{number}.{FUTURE_MARK}{}-future", id.simple());
+    let suffix = format!("-{number}{suffix}");
     let room = NAME_BYTES_MAX.saturating_sub(suffix.len()).min(topic.len());
+    // Topic names are ASCII. In any other name, `room` may fall inside a character; then the topic is left out.
     format!("{}{suffix}", topic.get(..room).unwrap_or_default())
 }
 

@@ -13,7 +13,7 @@ use uuid::Uuid;
 use super::data_directory::{DataDirectory, DirectoryError, PartitionCheckpoint};
 use super::pending_replay::PendingReplay;
 use super::reserve::reserved_bytes;
-use crate::journal::{self, JournalConfig, JournalError, JournalPaths, Replayed, Ring};
+use crate::journal::{JournalConfig, JournalError, JournalPaths, Replayed, Ring};
 use crate::recovery::{OpenState, Owner, Owners, replay};
 
 /// A log directory that this process has locked. All threads share it, and each shard opens its logs through a

@@ -13,15 +13,13 @@
 //! orders-0.ringlog-<uuid>-future/    an unfinished copy of a partition from another directory
 //! ```
 
-mod clean_shutdown;
 mod close;
 pub mod closed_log;
 mod data_directory;
 mod dir_name;
+mod files;
 mod log_directory;
-mod meta_properties;
 mod mirror;
-mod offset_checkpoint;
 mod partition_dir;
 mod pending_replay;
 mod reserve;
@@ -36,8 +34,8 @@ pub use data_directory::{
     DataDirectory, DirectoryError, PartitionCheckpoint, create_durably, read_meta_properties,
 };
 pub use dir_name::{DirName, future_dir_name};
+pub use files::meta_properties::{MetaProperties, MetaPropertiesError};
 pub use log_directory::{JournalDisk, LogDirectory};
-pub use meta_properties::{MetaProperties, MetaPropertiesError};
 pub use mirror::Mirror;
 pub use pending_replay::PendingReplay;
 pub use reserve::reserved_bytes;
@@ -46,6 +44,6 @@ pub use stray::{Stray, find_strays, note_high_watermark};
 pub use topic_ids::TOPIC_IDS;
 #[cfg(feature = "internals")]
 pub use {
-    offset_checkpoint::OffsetCheckpoint,
+    files::offset_checkpoint::OffsetCheckpoint,
     topic_ids::{TopicIdLine, encode_topic_ids, parse_topic_ids},
 };

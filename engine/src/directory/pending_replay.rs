@@ -1,7 +1,7 @@
 //! The part of a journal's replay for which the disk had no space at the start.
 //!
 //! The broker starts all the same, so that topics can be deleted. The partitions whose segments lack records stay closed,
-//! and the journals stay on the disk. [`crate::journal::resume`] has the rules for the time until the replay is complete.
+//! and the journals stay on the disk. [`crate::recovery::resume`] has the rules for the time until the replay is complete.
 
 use std::collections::BTreeMap;
 use std::io;

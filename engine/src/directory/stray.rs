@@ -95,7 +95,7 @@ fn late_batch_of_segment(
     };
     // The index saves reading the whole segment. It may be outdated, so its entry must match the batch.
     let index = disk::read(&path.with_extension(FileKind::OffsetIndex.extension())).unwrap_or_default();
-    let index = OffsetIndex::parse_front(&index, file.len()?);
+    let (index, _) = OffsetIndex::parse_front(&index, file.len()?);
     let offset_of = |entry: &IndexEntry| base.saturating_add(entry.relative_offset.into());
     if let Some(entry) = index
         .entries()

@@ -42,7 +42,7 @@ impl DataDirectory {
         self.write_topic_ids(topic_ids)
     }
 
-    /// Stores the recovery point of a log that lacks durable records, for [`Owners`](crate::journal::Owners).
+    /// Stores the recovery point of a log that lacks durable records, for [`Owners`](crate::recovery::Owners).
     pub fn store_recovery_point(
         &mut self,
         topic: &str,

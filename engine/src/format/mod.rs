@@ -26,7 +26,9 @@ pub(crate) use partition::partition_metadata::{PartitionMetadataError, from_base
 pub(crate) use partition::receipt::Receipt;
 pub(crate) use partition::synced_segments;
 pub(crate) use segment::check::check_source_from;
-pub(crate) use segment::offset_index::{IndexDamage, IndexEntry, OffsetIndex, damaged, relative};
+pub(crate) use segment::offset_index::{
+    IndexDamage, IndexEntry, OffsetIndex, damaged, entry_count, relative,
+};
 pub(crate) use segment::quarantine::Stretch;
 pub(crate) use segment::segment_index::{LargestTimestamp, SegmentIndex};
 pub(crate) use segment::time_index::{TimeEntry, TimeIndex};

@@ -15,14 +15,11 @@ use reactor::Instant;
 /// A shard may be ahead by the bytes that became durable in this time. In less, the logs of a saturated disk would gather too little
 /// for each write.
 const AHEAD: Duration = Duration::from_millis(100);
-
 /// The shards of a disk may be ahead by this much more, together. It lets a burst begin, and keeps a share of the disk for producers
 /// while followers fill its queue. The journal writes as much at once.
 const BASE_BYTES: u64 = 4 << 20;
-
 /// The least part of one shard: a request of Kafka's default size.
 const SHARD_BASE_BYTES_MIN: u64 = 1 << 20;
-
 /// A connection that is at most so many bytes ahead of the others does not wait.
 const LIGHT_BYTES: u64 = 16 << 10;
 

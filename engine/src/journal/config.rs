@@ -8,7 +8,6 @@ use std::time::Duration;
 use crate::segment::ReuseSpace;
 
 const MIB: u64 = 1 << 20;
-
 /// The journal takes at most the size of its disk divided by this number.
 const DISK_PART: u64 = 8;
 

@@ -41,7 +41,7 @@ pub enum JournalError {
         lost: PathBuf,
     },
     /// The replay is complete and synced except for [`Replayed::waiting`]. The journals stay valid: see
-    /// [`resume`](super::resume()).
+    /// [`resume`](crate::recovery::resume()).
     #[error("no space for the journal's records of {} partitions", .0.waiting.len())]
     NoRoom(Box<Replayed>),
     #[error(transparent)]

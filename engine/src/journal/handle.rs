@@ -36,10 +36,8 @@ const ROLL_EVERY: Duration = Duration::from_millis(3);
 /// A shard's handle to a [`Ring`]. Cheap to clone; all clones are the same shard. Not `Send`.
 ///
 /// [`ShardLogs`](crate::ShardLogs) keeps this contract:
-/// - run [`replay`](super::replay()) over a directory before you open its journal;
-
+/// - run [`replay`](crate::recovery::replay()) over a directory before you open its journal;
 /// - pass the handle to [`Log::open`](crate::log::Log::open) for every log of this shard in that directory;
-
 /// - close the logs before the handle. The last shard closes the journal. A closed journal is invalid, so the next start replays nothing.
 #[derive(Clone)]
 pub struct Journal {

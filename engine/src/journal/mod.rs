@@ -35,18 +35,29 @@ mod write_behind;
 pub use backlog::Backlog;
 pub use config::JournalConfig;
 pub use error::JournalError;
-pub use files::aside::has_any as has_records_aside;
-pub use files::file_list::missing_files;
-pub use files::link::{JournalPaths, linked_from};
+pub use files::JOURNAL_DIR;
+pub use files::link::JournalPaths;
 pub use files::orphan::Orphan;
-pub use files::{FILE_EXTENSION, JOURNAL_DIR, format, remove_surplus, ring_dir, scan};
-pub use handle::{Journal, JournalMetrics};
+pub use handle::JournalMetrics;
 pub use replayed::{Loss, Replayed};
-pub use ring::Ring;
+#[cfg(feature = "internals")]
+pub use {
+    files::{
+        FILE_EXTENSION, file_list::missing_files, format, link::linked_from, remove_surplus, ring_dir, scan,
+    },
+    handle::Journal,
+    ring::Ring,
+};
+#[cfg(not(feature = "internals"))]
+pub(crate) use {
+    files::{remove_surplus, ring_dir},
+    handle::Journal,
+    ring::Ring,
+};
 
 pub(crate) use checkpoint::rescue::Rescue;
 pub(crate) use error::JournalFault;
-pub(crate) use files::aside::{self, AsideWriter};
+pub(crate) use files::aside::{self, AsideWriter, has_any as has_records_aside};
 pub(crate) use files::contents::{self, Contents, Gaps, Receipts, list};
 pub(crate) use files::format::{ENTRY_HEADER_BYTES, Entry, EntryHeader, EntryKind, FRAME_HEADER_BYTES};
 pub(crate) use files::{file_list, oldest_first};

@@ -24,7 +24,7 @@ pub struct Replayed {
     /// Frames that were durable and cannot be read. Their partitions are unknown, so any log may lack its last records. A power
     /// cut during a write over frames that were no longer needed looks the same.
     pub frames_lost: u64,
-    /// Partitions whose segments still lack records, because the disk is full. Only in [`JournalError::NoRoom`].
+    /// Partitions whose segments still lack records, because the disk is full. Only in `JournalError::NoRoom`.
     pub waiting: BTreeSet<TopicIdPartition>,
 }
 

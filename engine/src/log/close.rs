@@ -2,17 +2,15 @@
 
 use std::io;
 use std::ops::Range;
-use std::sync::Arc;
 
 use reactor::disk;
 
-use super::fault::{DiskFault, FaultScope};
 use super::handle::Log;
+use super::health::DiskFault;
 use super::state::State;
-use crate::cache::TailCache;
 use crate::format::synced_segments;
 use crate::journal::JournaledLog;
-use crate::segment::write_whole;
+use crate::log::write::journal_port::JournalPort;
 use types::Offset;
 
 impl Log {
@@ -22,10 +20,10 @@ impl Log {
     pub async fn close(&self) -> Result<(), DiskFault> {
         self.sync_start_before_close().await?;
         // A roll that is due could otherwise take a new spare, and the close would wait for the end of that reuse.
-        let _ban = self.inner.state.borrow_mut().spares.ban();
+        let _ban = self.state_mut().ban_reuse();
         // A truncation may begin while this syncs. The files written before it then describe removed records.
         while !self.sync_whole().await? {}
-        let mut state = self.inner.state.borrow_mut();
+        let mut state = self.state_mut();
         state.check_online()?;
         // Kafka may use the directory next, and would not remove the file when it truncates the log.
         let _true_until_then = synced_segments::remove(&state.dir);
@@ -43,22 +41,20 @@ impl Log {
         if self.inner.syncs_alone() {
             return;
         }
-        let mut state = self.inner.state.borrow_mut();
-        let is_batched = state
-            .journal
-            .as_ref()
-            .is_some_and(|port| port.journal.can_sync_all());
+        let mut state = self.state_mut();
+        let is_batched = state.journal.as_ref().is_some_and(|port| port.can_sync_all());
         if is_batched && state.is_in_service() && !state.flush.is_running() && state.write_derived().is_ok() {
             state.flush.require_epoch_file();
             let extent = state.extent();
-            state.follow_ups.is_newly_dirty |= state.flush.note_close_prepared(extent);
-            self.inner.tell_journal(&mut state);
+            state.flush.note_close_prepared(extent);
+            state.journal.iter_mut().for_each(JournalPort::request_sync);
+            state.tell_journal(&self.inner);
         }
     }
 
     /// Writes the derived files and syncs everything. Returns `false` if the log was truncated meanwhile.
     async fn sync_whole(&self) -> Result<bool, DiskFault> {
-        let spares = self.inner.state.borrow_mut().end_all_reuse();
+        let spares = self.state_mut().end_all_reuse();
         self.inner.switch_if_due();
         if !spares.is_empty() {
             // At once, because the process may end next. What stays is removed when the log opens again.
@@ -66,7 +62,7 @@ impl Log {
         }
         self.wait_for_active_file().await;
         let truncations = {
-            let mut state = self.inner.state.borrow_mut();
+            let mut state = self.state_mut();
             state.check_online()?;
             if state.flush.is_close_synced(state.extent()) {
                 return Ok(true);
@@ -83,16 +79,16 @@ impl Log {
         };
         self.sync().await?;
         self.wait_idle().await;
-        Ok(self.inner.state.borrow().flush.truncations() == truncations)
+        Ok(self.state().flush.truncations() == truncations)
     }
 
     /// Closes the log without an fsync, and leaves its directory as it is. The journal no longer keeps its records.
     #[reactor::boxed(?Send)]
     pub async fn abandon(self) {
-        self.inner.state.borrow_mut().is_doomed = true;
+        self.state_mut().health.begin_deletion();
         self.inner.synced.notify_waiters(); // a truncation stops waiting for the journal
         self.wait_idle().await;
-        self.inner.state.borrow_mut().release("deleted");
+        self.state_mut().release("deleted");
         self.inner.synced.notify_waiters();
     }
 
@@ -106,7 +102,7 @@ impl Log {
     }
 
     /// Waits until no sync is running.
-    pub(crate) async fn wait_idle(&self) {
+    pub(super) async fn wait_idle(&self) {
         self.wait_until(|state| !state.flush.is_running()).await;
     }
 
@@ -114,7 +110,7 @@ impl Log {
     pub(crate) async fn wait_until(&self, is_reached: impl Fn(&State) -> bool) {
         loop {
             let synced = self.inner.synced.notified();
-            if is_reached(&self.inner.state.borrow()) {
+            if is_reached(&self.state()) {
                 return;
             }
             synced.await;
@@ -125,55 +121,39 @@ impl Log {
 impl State {
     /// The offsets of the active segment. The derived files of a close are valid until they change.
     fn extent(&self) -> Range<Offset> {
-        self.active.segment.base_offset..self.end_offset
+        self.segments.active.base_offset..self.end_offset()
     }
 
     /// Writes the active segment's indexes and the producer snapshot.
     fn write_derived(&mut self) -> io::Result<()> {
-        self.settle()?;
-        let file = self.active.segment.file(&self.dir)?;
-        if self.active.allocated_bytes > self.active.segment.size_bytes {
-            file.set_len(self.active.segment.size_bytes)?;
-            self.active.allocated_bytes = self.active.segment.size_bytes;
-        }
-        let mut index = self.active.index.clone();
-        index.finish();
-        for (kind, bytes) in index.files() {
-            let path = self.active.segment.path(&self.dir, kind);
-            write_whole(&path, &bytes)?;
-            self.flush.derived_written(path);
-        }
+        self.write_tail()?;
+        self.segments
+            .active
+            .write_for_stop(|path| self.flush.derived_written(path))?;
         // Without a snapshot this is not a clean stop: the next start would know no producers, and would store their
         // retries twice.
-        self.take_snapshot(self.end_offset)
+        self.take_snapshot(self.end_offset())
     }
 
     /// The log is synced or deleted, so the journal no longer has to keep its records.
     pub(super) fn leave_journal(&mut self) {
         // Nobody tells the journal if the records of a closed log are deleted.
         self.erase_from_journal();
-        let unwritten = self.active.tail.unwritten_bytes();
+        let unwritten = self.tail().unwritten_bytes();
         if let Some(port) = self.journal.take() {
-            port.journal.account_unwritten(0, unwritten);
+            port.account_unwritten(0, unwritten);
         }
         self.leave_cache();
         self.give_up_reuse();
-        self.active.reused = None;
-        self.active.tail = TailCache::new(self.active.segment.size_bytes);
+        self.segments.active.forget_tail();
         self.flush.note_gone();
     }
 
     /// Closes the files. Later calls on the log fail for this reason.
     fn release(&mut self, reason: &'static str) {
-        self.closed.release_if(|_| true);
-        self.active.segment.release();
+        self.segments.release_if(|_| true, true);
         self.leave_journal();
-        self.fault.get_or_insert(DiskFault {
-            partition: self.partition.clone(),
-            operation: DiskFault::GONE,
-            offset: self.end_offset,
-            source: Arc::new(io::Error::other(reason)),
-            scope: FaultScope::Log,
-        });
+        let gone = self.fault_of(DiskFault::GONE, io::Error::other(reason));
+        self.health.take_offline(gone);
     }
 }

@@ -125,7 +125,7 @@ impl Default for LogConfig {
 impl LogConfig {
     /// Age at which the active segment is closed. A compacted log closes it in time for `max_compaction_lag_ms`,
     /// because the active segment is never compacted.
-    pub(crate) fn roll_after_ms(&self) -> i64 {
+    pub(super) fn roll_after_ms(&self) -> i64 {
         if self.cleanup_policy.compact {
             self.segment_ms.min(self.max_compaction_lag_ms.max(1))
         } else {
@@ -133,7 +133,7 @@ impl LogConfig {
         }
     }
 
-    pub(crate) fn recovery_rules(&self, now: Timestamp) -> RecoveryRules {
+    pub(super) fn recovery_rules(&self, now: Timestamp) -> RecoveryRules {
         RecoveryRules {
             index_interval_bytes: self.index_interval_bytes,
             is_compacted: self.cleanup_policy.compact,

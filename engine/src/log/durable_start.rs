@@ -4,13 +4,13 @@
 //! checkpoint, and consumers get the deleted records again.
 
 use std::io;
+use std::path::Path;
 
 use reactor::{File, OpenMode, disk};
 
 use super::config::Durability;
-use super::fault::DiskFault;
 use super::handle::Log;
-use super::state::State;
+use super::health::DiskFault;
 use crate::planted::{self, Bug};
 use crate::recovery::log_start;
 use types::Offset;
@@ -19,7 +19,7 @@ use types::Offset;
 #[derive(Debug)]
 pub(crate) struct DurableStart {
     /// No start after a crash finds a lower log start.
-    pub(super) offset: Offset,
+    offset: Offset,
     /// The offset in the name of the file, if there is one. The name may not be synced yet.
     named: Option<Offset>,
     is_syncing: bool,
@@ -34,12 +34,34 @@ impl DurableStart {
             is_syncing: false,
         }
     }
+
+    fn name(&mut self, dir: &Path, start: Offset) -> io::Result<()> {
+        let new = log_start::path(dir, start);
+        let renamed = match self.named {
+            Some(named) if named >= start => return Ok(()),
+            Some(named) => disk::rename(&log_start::path(dir, named), &new),
+            None => Err(io::ErrorKind::NotFound.into()),
+        };
+        match renamed {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                drop(File::open(&new, OpenMode::Create)?)
+            }
+            renamed => renamed?,
+        }
+        self.named = Some(start);
+        Ok(())
+    }
+
+    /// Takes over from the state before a truncation, which may have lowered the log start.
+    pub(super) fn continue_from(&mut self, before: &DurableStart, log_start: Offset) {
+        self.offset = before.offset.min(log_start);
+    }
 }
 
 impl Log {
     /// The log start that survives a crash. It follows [`Log::start_offset`] with [`Log::sync_start`].
     pub fn durable_start_offset(&self) -> Offset {
-        self.inner.state.borrow().durable_start.offset
+        self.state().durable_start.offset
     }
 
     /// Resolves when the present log start survives a crash, unless a truncation has lowered it. After an error that leaves the
@@ -51,9 +73,9 @@ impl Log {
             self.wait_until(|state| !state.durable_start.is_syncing && !state.flush.is_truncating())
                 .await;
             let lacks_records = {
-                let state = self.inner.state.borrow();
+                let state = self.state();
                 state.check_online()?;
-                if state.durable_start.offset >= wanted.min(state.log_start) {
+                if state.durable_start.offset >= wanted.min(state.offsets.log_start()) {
                     return Ok(());
                 }
                 state.config.durability == Durability::PageCache && state.flush.recovery_point() < wanted
@@ -72,14 +94,14 @@ impl Log {
     /// Does nothing if the log is truncated meanwhile.
     async fn sync_name(&self, wanted: Offset) -> Result<(), DiskFault> {
         let (dir, start, truncations) = {
-            let mut state = self.inner.state.borrow_mut();
+            let state = &mut *self.state_mut();
             state.check_online()?;
             if state.flush.is_truncating() {
                 return Ok(());
             }
             // The shard renames, so that a truncation finds the final name.
-            let start = wanted.min(state.log_start);
-            if let Err(error) = state.name_start(start) {
+            let start = wanted.min(state.offsets.log_start());
+            if let Err(error) = state.durable_start.name(&state.dir, start) {
                 return Err(state.refuse("write log start", error));
             }
             (state.dir.clone(), start, state.flush.truncations())
@@ -88,7 +110,7 @@ impl Log {
             true => Ok(()),
             false => reactor::background(move || disk::sync_dir(&dir)).await,
         };
-        let mut state = self.inner.state.borrow_mut();
+        let mut state = self.state_mut();
         state.check_online()?;
         synced.map_err(|error| state.refuse("sync log start", error))?;
         if state.flush.truncations() == truncations {
@@ -100,14 +122,29 @@ impl Log {
     /// Call it before the last sync of a log that closes. That sync is enough if the first segment begins at the log start.
     pub(super) async fn sync_start_before_close(&self) -> Result<(), DiskFault> {
         let needs_file = {
-            let state = self.inner.state.borrow();
-            let first = state.closed.keys().next();
-            let first = *first.unwrap_or(&state.active.segment.base_offset);
-            state.config.tiering.is_some() || state.log_start > first
+            let state = self.state();
+            let first = state.segments.floor(Offset::NONE);
+            state.config.tiering.is_some() || state.offsets.log_start() > first
         };
         match needs_file {
             true => self.sync_start().await,
             false => Ok(()),
+        }
+    }
+
+    /// Stores the log start before retention removes the segments below it. So a start can tell these from segments that have
+    /// vanished. Without the name, it fetches them again.
+    pub(crate) fn name_retained_start(&self) {
+        let state = &mut *self.state_mut();
+        let start = state
+            .segments
+            .floor(state.offsets.log_start())
+            .min(state.offsets.log_start());
+        if state.integrity.is_replicated()
+            && state.config.tiering.is_none()
+            && let Err(error) = state.durable_start.name(&state.dir, start)
+        {
+            tracing::warn!(partition = %state.partition, %error, "cannot store the log start");
         }
     }
 }
@@ -117,44 +154,14 @@ struct Syncing<'l>(&'l Log);
 
 impl Syncing<'_> {
     fn begin(log: &Log) -> Syncing<'_> {
-        log.inner.state.borrow_mut().durable_start.is_syncing = true;
+        log.state_mut().durable_start.is_syncing = true;
         Syncing(log)
     }
 }
 
 impl Drop for Syncing<'_> {
     fn drop(&mut self) {
-        self.0.inner.state.borrow_mut().durable_start.is_syncing = false;
+        self.0.state_mut().durable_start.is_syncing = false;
         self.0.inner.synced.notify_waiters();
-    }
-}
-
-impl State {
-    /// Stores the log start before retention removes the segments below it. So a start can tell these from segments that have
-    /// vanished. Without the name, it fetches them again.
-    pub(crate) fn name_retained_start(&mut self) {
-        if self.integrity.is_replicated
-            && self.config.tiering.is_none()
-            && let Err(error) = self.name_start(self.floor_segment(self.log_start).min(self.log_start))
-        {
-            tracing::warn!(partition = %self.partition, %error, "cannot store the log start");
-        }
-    }
-
-    fn name_start(&mut self, start: Offset) -> io::Result<()> {
-        let new = log_start::path(&self.dir, start);
-        let renamed = match self.durable_start.named {
-            Some(named) if named >= start => return Ok(()),
-            Some(named) => disk::rename(&log_start::path(&self.dir, named), &new),
-            None => Err(io::ErrorKind::NotFound.into()),
-        };
-        match renamed {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                drop(File::open(&new, OpenMode::Create)?)
-            }
-            renamed => renamed?,
-        }
-        self.durable_start.named = Some(start);
-        Ok(())
     }
 }

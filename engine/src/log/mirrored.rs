@@ -5,11 +5,10 @@ use std::sync::Arc;
 
 use bytes::BytesMut;
 
-use super::append::{AppendError, Appended};
-use super::handle::{FollowerAppendError, Log};
-use super::state::State;
+use super::handle::Log;
 use crate::batch::{self, Batch};
-use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
+use crate::log::write::append::{AppendError, Appended, FollowerAppendError};
+use types::{LeaderEpoch, ProducerEpoch, ProducerId, Timestamp};
 
 impl Log {
     /// Appends one batch of the source, as [`Log::append_as_follower`] does. Its epoch must be below `own_epoch`, the partition's
@@ -50,8 +49,8 @@ impl Log {
     /// Removes the latest epoch if it has no record. The source's next batch may have a lower epoch, and would be stale.
     pub fn withdraw_empty_epoch(&self) {
         {
-            let mut state = self.inner.state.borrow_mut();
-            let end_offset = state.end_offset;
+            let mut state = self.state_mut();
+            let end_offset = state.end_offset();
             if !state.epochs.truncate_from_end(end_offset) {
                 return;
             }
@@ -63,7 +62,7 @@ impl Log {
     /// Fails until the disk has forgotten a withdrawn epoch. A start after a crash would assign the next records to that epoch.
     fn check_epoch_withdrawn(&self) -> Result<(), AppendError> {
         {
-            let mut state = self.inner.state.borrow_mut();
+            let mut state = self.state_mut();
             state.check_online()?;
             if !state.flush.may_have_withdrawn_epoch() {
                 return Ok(());
@@ -79,20 +78,14 @@ impl Log {
     }
 
     pub fn has_open_transactions(&self) -> bool {
-        self.inner.state.borrow().producers.has_open_transactions()
+        self.state().producers.has_open_transactions()
     }
 
     /// The producers whose open transactions have no record in `epoch` or a later one, oldest first.
     pub fn transactions_before(&self, epoch: LeaderEpoch) -> Vec<(ProducerId, ProducerEpoch)> {
-        let state = self.inner.state.borrow();
-        state.producers.open_before(state.start_of_epoch(epoch))
-    }
-}
-
-impl State {
-    /// The offset at which `epoch` or the next later one begins. Without any, the end of the log.
-    pub(super) fn start_of_epoch(&self, epoch: LeaderEpoch) -> Offset {
-        let first = self.epochs.entries().iter().find(|entry| entry.epoch >= epoch);
-        first.map_or(self.end_offset, |entry| entry.start_offset)
+        let state = self.state();
+        state
+            .producers
+            .open_before(state.epochs.start_of(epoch, state.end_offset()))
     }
 }

@@ -1,57 +1,34 @@
-//! The log of one partition: append, read, commit, recovery, retention and compaction, in Kafka's file layout.
+//! The log of one partition. It coordinates the parts from the folders below: segments, producers, the cache and the journal.
 //!
-//! Read in this order: [`Log`] is the handle and states the contract. `append` and `commit`
-//! are the write path, `read` is the read path, and `recovery` starts a log. The public modules are the formats of its files.
-//!
-//! A log may keep its old records in a bucket, see [`tier`].
+//! Read in this order: [`Log`] in `handle` states the contract, and `state` lists the parts. `write` is the write path, `read` the read
+//! path, and `open`, `truncate` and `close` are the rest of a log's life. [`upkeep`](crate::upkeep) adds the background work.
 //!
 //! Invariants: log start <= last stable offset <= high watermark <= end offset. Offsets and leader epochs only grow.
 //! Committed records survive a power failure, except with [`Durability::PageCache`].
 
-mod aborted;
-mod append;
-mod bootstrap;
 mod close;
-mod commit;
 mod config;
-mod confirm;
 mod durable_start;
-mod fault;
-mod flush_state;
 mod handle;
+mod health;
 mod integrity;
-mod journaled;
 mod mirrored;
+mod offsets;
 mod open;
 mod progress;
-mod purge;
 mod read;
-mod read_damaged;
-mod receipted_write;
-mod recent;
-mod recovery_aids;
-mod rescue;
-mod reuse_switch;
-mod roll;
-mod room;
-mod routing;
-mod seamless;
-mod segment_syncs;
-mod settle;
-mod spares;
 mod state;
-mod store;
-mod time_lookup;
 mod truncate;
+mod write;
 
-pub use append::{AppendContext, AppendError, Appended};
 pub use config::{CleanupPolicy, Durability, LogConfig, Tiering};
-pub use fault::{DiskFault, FaultScope};
-pub use handle::{DeleteRecordsError, FollowerAppendError, Log, ProducerInfo};
+pub use handle::{DeleteRecordsError, Log, ProducerInfo};
+pub use health::{DiskFault, FaultScope};
 pub use integrity::Flaw;
 pub use read::{Prefer, ReadError};
-pub use time_lookup::TimestampOffset;
 pub use truncate::TruncateError;
+pub use write::append::{AppendContext, AppendError, Appended, FollowerAppendError};
 
-pub(crate) use spares::offer_later;
+pub(crate) use offsets::Offsets;
 pub(crate) use state::State;
+pub(crate) use write::reuse::offer_later;

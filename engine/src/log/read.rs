@@ -1,27 +1,22 @@
 //! Reads a log: turns an offset into batches in memory, or into a slice of a segment file.
 //!
 //! The tail cache answers consumers at the end of the log. Others read the segment file, and get the batches that
-//! it lacks from the tail cache.
-//!
-//! A sequential consumer needs no index lookup, because the log remembers where its last read ended. A read that takes
-//! all available bytes needs no batch header. Other reads cost one index search, and a scan of at most
-//! `index.interval.bytes` and one batch. The scan finds the start after a seek, or the end if `max_bytes` limits the
-//! answer.
-//!
-//! No checksum covers the base offset of a batch, so a read compares the headers that it sees with their neighbours. The
-//! others are checked while the slice is sent (`super::slice_check`).
+//! it lacks from the tail cache. `segment::read` searches the files.
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
 use thiserror::Error;
 
-use super::fault::DiskFault;
+use super::handle::{Inner, Log};
+use super::health::DiskFault;
 use super::state::State;
-use crate::cache::{ReadSlice, Span};
-use crate::format::{BatchAt, DamageAt, SCAN_BYTES, ScanError, Window, relative};
-use crate::segment::{Absent, FileSlice, ReadFrom, Within};
-use types::Offset;
+use crate::cache::{AbsentConsumer, CachedLog, ReadSlice, ReaderId, Span};
+use crate::format::{AbortedTransaction, DamageAt, ScanError};
+use crate::producers::TransactionReader;
+use crate::segment::{Absent, BesideDamage, FileRead, ReadFrom, TimeLookup, TimestampOffset};
+use types::{Offset, Timestamp};
 
 /// Where a reader gets the batches that are both in memory and in a segment's file.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
@@ -67,60 +62,107 @@ pub enum ReadError {
     },
 }
 
-/// The start of a batch.
-#[derive(Copy, Clone, Debug)]
-pub(crate) struct BatchLocation {
-    pub(crate) base_offset: Offset,
-    pub(crate) segment_id: u64,
-    pub(crate) position: u64,
-}
-
-/// An offset, and the batch at which to read it.
-#[derive(Copy, Clone, Debug)]
-struct Memo {
-    offset: Offset,
-    location: BatchLocation,
-}
-
-/// Readers remembered per log. Each read of a further consumer costs an index search.
-const MEMOS_MAX: usize = 8;
-
-/// From further away, an index search costs fewer reads than a walk over the headers.
-const NEAR_END_BYTES: u64 = 64 << 10;
-
-/// The ends of the last reads, and the last bound.
-#[derive(Debug, Default)]
-pub(crate) struct ReadMemos {
-    ends: [Option<Memo>; MEMOS_MAX],
-    next: usize,
-    bound: Option<Bound>,
-}
-
-/// The end of the batches below an offset.
-#[derive(Copy, Clone, Debug)]
-struct Bound {
-    below: Offset,
-    location: BatchLocation,
-    /// Offset at which a reader that stopped here continues. Less than `below` if `below` is inside a batch.
-    next_offset: Offset,
-}
-
-impl ReadMemos {
-    fn take(&mut self, from: Offset) -> Option<BatchLocation> {
-        self.ends
-            .iter_mut()
-            .find(|memo| memo.is_some_and(|memo| memo.offset == from))
-            .and_then(Option::take)
-            .map(|memo| memo.location)
+impl Log {
+    /// Reads whole batches of one segment and of memory, from the one that holds `from` on. Returns at most `max_bytes`, and only
+    /// records below `below` (the high watermark, or the last stable offset). With `at_least_one`, the first batch is
+    /// returned even if it alone is larger.
+    pub fn read(
+        &self,
+        from: Offset,
+        max_bytes: u32,
+        below: Offset,
+        at_least_one: bool,
+    ) -> Result<ReadSlice, ReadError> {
+        self.read_within(ReadFrom::Disk, from, max_bytes, below, at_least_one)
     }
 
-    fn put(&mut self, offset: Offset, location: BatchLocation) {
-        let memo = Some(Memo { offset, location });
-        let free = self.ends.iter().position(Option::is_none).unwrap_or(self.next);
-        if let Some(slot) = self.ends.get_mut(free) {
-            *slot = memo;
-        }
-        self.next = (free + 1) % MEMOS_MAX;
+    /// Like [`Log::read`], but `read_from` can forbid waiting for the disk.
+    ///
+    /// # Errors
+    /// [`ReadError::Absent`] if a header or an index entry is not in the page cache: fetch it, then read again.
+    pub fn read_within(
+        &self,
+        read_from: ReadFrom,
+        from: Offset,
+        max_bytes: u32,
+        below: Offset,
+        at_least_one: bool,
+    ) -> Result<ReadSlice, ReadError> {
+        self.read_preferring(Prefer::Memory, read_from, from..below, max_bytes, at_least_one)
+    }
+
+    /// [`Log::read_within`] with a choice of the source.
+    pub fn read_preferring(
+        &self,
+        prefer: Prefer,
+        read_from: ReadFrom,
+        offsets: Range<Offset>,
+        max_bytes: u32,
+        at_least_one: bool,
+    ) -> Result<ReadSlice, ReadError> {
+        let span = Span {
+            from: offsets.start,
+            max_bytes,
+            below: offsets.end,
+            at_least_one,
+        };
+        self.state_mut().read(prefer, span, read_from)
+    }
+
+    /// The first local record from log start on whose timestamp is not older than `timestamp`.
+    pub fn offset_for_timestamp(&self, timestamp: Timestamp) -> Result<Option<TimestampOffset>, ReadError> {
+        self.state_mut()
+            .look_up(|lookup| lookup.find_timestamp(timestamp))
+    }
+
+    /// The first local record with the greatest timestamp.
+    pub fn offset_of_max_timestamp(&self) -> Result<Option<TimestampOffset>, ReadError> {
+        self.state_mut().look_up(|lookup| lookup.find_max_timestamp())
+    }
+
+    /// The aborted transactions that may have records from `from` up to `below`. A `read_committed` fetch returns them
+    /// with its records. Once an index has been checked, only the entries near these offsets are read.
+    pub fn aborted_transactions(
+        &self,
+        from: Offset,
+        below: Offset,
+    ) -> Result<Vec<AbortedTransaction>, ReadError> {
+        let state = self.state();
+        state.check_online()?;
+        state
+            .transaction_reader()
+            .aborted(from, below)
+            .map_err(|source| ReadError::Io {
+                partition: state.partition.clone(),
+                offset: from,
+                source: Arc::new(source),
+            })
+    }
+
+    /// Records that a consumer or follower got the offsets `read`, or waits at the end of the log if there are none. The
+    /// log then keeps the records from there on in memory, as far as the shard's record cache has room.
+    pub fn note_read(&self, reader: &ReaderId, read: Range<Offset>) {
+        let state = &mut *self.state_mut();
+        let offsets = state.offsets.local_start()..state.end_offset();
+        state
+            .recent
+            .note_read(&mut state.segments.active.tail, offsets, reader, read);
+    }
+
+    /// The consumer to pass to [`Log::expect_consumer`] when this log is closed and opened again.
+    pub fn absent_consumer(&self) -> Option<AbsentConsumer> {
+        self.state().recent.readers.absent_consumer(reactor::now())
+    }
+
+    /// Producers that write in bursts let the log close in between. The next burst must still stay in memory.
+    pub fn expect_consumer(&self, consumer: AbsentConsumer) {
+        self.state_mut().recent.readers.expect(consumer);
+    }
+
+    /// Whether the record cache keeps records of this log that a consumer has yet to read. Closing the log would drop them.
+    pub fn has_cached_backlog(&self) -> bool {
+        let state = self.state();
+        state.recent.has_backlog(state.end_offset())
     }
 }
 
@@ -134,25 +176,24 @@ impl State {
     ) -> Result<ReadSlice, ReadError> {
         self.check_online()?;
         let from = span.from;
-        if from < self.local_start || from > self.end_offset {
-            if (self.log_start..self.local_start).contains(&from) {
+        if from < self.offsets.local_start() || from > self.end_offset() {
+            if (self.offsets.log_start()..self.offsets.local_start()).contains(&from) {
                 return Err(self.remote_error(from));
             }
             return Err(ReadError::OffsetOutOfRange {
                 partition: self.partition.clone(),
-                start: self.log_start,
-                end: self.end_offset,
+                start: self.offsets.log_start(),
+                end: self.end_offset(),
                 found: from,
             });
         }
-        let below = span.below.min(self.end_offset);
+        let below = span.below.min(self.end_offset());
         let span = Span { below, ..span };
         if from >= below || (span.max_bytes == 0 && !span.at_least_one) {
             return Ok(ReadSlice::empty(from));
         }
         let is_written = || {
-            self.active
-                .tail
+            self.tail()
                 .first_unwritten_offset()
                 .is_none_or(|first| from < first)
         };
@@ -161,13 +202,26 @@ impl State {
             return Ok(slice);
         }
         // `from` is before the batches that the file lacks, so the rest of the span is not empty.
-        let unwritten = self.active.tail.first_unwritten_offset();
+        let unwritten = self.tail().first_unwritten_offset();
         let below = unwritten.map_or(below, |unwritten| below.min(unwritten));
         let written = Span { below, ..span };
-        if let Some(read) = self.read_beside_damage(written, read_from) {
-            return read;
-        }
-        let slice = self.slice(&written, read_from);
+        let no_gaps_from = self.no_gaps_from();
+        let mut files = FileRead {
+            segments: &mut self.segments,
+            read_from,
+            no_gaps_from,
+        };
+        let slice = match files.beside_damage(written) {
+            None => files.slice(&written),
+            Some(BesideDamage::Slice(slice)) => return Ok(slice),
+            Some(BesideDamage::ContinuesAt(from)) => {
+                return self.read(Prefer::Memory, Span { from, ..written }, read_from);
+            }
+            Some(BesideDamage::Quarantined(offset, damage)) => {
+                return Err(self.error_at(offset, damage.into()));
+            }
+            Some(BesideDamage::Failed(offset, error)) => return Err(self.read_error(offset, error)),
+        };
         let Some(mut slice) = slice.map_err(|error| self.read_error(from, error))? else {
             // Compaction has left a gap from `from` to the end of the files. The next batch may be only in memory.
             let after_gap = unwritten.and_then(|from| self.slice_of_tail(&Span { from, ..span }));
@@ -175,6 +229,10 @@ impl State {
             return Ok(after_gap.unwrap_or_else(|| ReadSlice::empty(from)));
         };
         self.count_read(slice.bytes, false);
+        if slice.bytes > 0 && slice.next_offset > self.segments.active.base_offset {
+            let cache = self.shard_cache().cloned();
+            self.recent.note_file_read(cache.as_ref());
+        }
         if unwritten == Some(slice.next_offset) {
             self.add_unwritten(&mut slice, &span);
         }
@@ -183,7 +241,7 @@ impl State {
 
     /// `None` if the span begins before the tail cache.
     fn slice_of_tail(&self, span: &Span) -> Option<ReadSlice> {
-        let tail = self.active.tail.slice(span)?;
+        let tail = self.tail().slice(span)?;
         self.count_read(tail.bytes, true);
         Some(tail)
     }
@@ -207,15 +265,48 @@ impl State {
 
     fn count_read(&self, bytes: u32, is_from_memory: bool) {
         if let Some(port) = &self.journal {
-            port.journal.cache().count_read(bytes, is_from_memory);
+            port.cache().count_read(bytes, is_from_memory);
         }
     }
 
+    fn look_up<T>(
+        &mut self,
+        find: impl FnOnce(&mut TimeLookup<'_>) -> Result<T, ScanError>,
+    ) -> Result<T, ReadError> {
+        self.check_online()?;
+        let log_start = self.offsets.log_start();
+        self.write_tail()
+            .map_err(|error| self.read_error(log_start, error.into()))?;
+        let mut lookup = TimeLookup {
+            segments: &mut self.segments,
+            log_start,
+            damaged: None,
+        };
+        let found = find(&mut lookup);
+        if let Some(base_offset) = lookup.damaged {
+            self.suspect(base_offset);
+        }
+        found.map_err(|error| self.read_error(log_start, error))
+    }
+
+    pub(crate) fn transaction_reader(&self) -> TransactionReader<'_> {
+        TransactionReader {
+            indexes: &self.transactions,
+            segments: &self.segments,
+            is_truncating: self.flush.is_truncating(),
+        }
+    }
+
+    /// Asks for a verification of the segment, if its file is not as it was written.
     pub(crate) fn read_error(&mut self, offset: Offset, error: ScanError) -> ReadError {
-        let partition = self.partition.clone();
         if error.is_of_file() {
             self.suspect(offset);
         }
+        self.error_at(offset, error)
+    }
+
+    fn error_at(&self, offset: Offset, error: ScanError) -> ReadError {
+        let partition = self.partition.clone();
         match error {
             ScanError::Damaged(damage) => ReadError::Damaged {
                 partition,
@@ -233,282 +324,25 @@ impl State {
         }
     }
 
-    /// `None` if no file has a batch at or after the start of the span.
-    fn slice(&mut self, span: &Span, read_from: ReadFrom) -> Result<Option<ReadSlice>, ScanError> {
-        let Some(start) = self.locate(span.from, read_from)? else {
-            return Ok(None);
-        };
-        let slice = self.slice_from(start, span, read_from);
-        if slice.is_err() {
-            self.memos.put(span.from, start);
-        }
-        slice.map(Some)
-    }
-
-    fn slice_from(
-        &mut self,
-        start: BatchLocation,
-        span: &Span,
-        read_from: ReadFrom,
-    ) -> Result<ReadSlice, ScanError> {
-        let from = span.from;
-        let (end, next_offset, limit_offset) = match self.cut_far_behind(start, span, read_from)? {
-            Some((end, next_offset)) => (end, next_offset, span.below),
-            None => {
-                let (limit, limit_offset) = self.limit(start.base_offset, span.below, read_from)?;
-                let available = limit.saturating_sub(start.position);
-                if available == 0 {
-                    self.memos.put(from, start);
-                    return Ok(ReadSlice::empty(from));
-                }
-                let cut = match available <= u64::from(span.max_bytes) {
-                    true => Some((limit, limit_offset)),
-                    false => self.cut(start, limit, span, read_from)?,
-                };
-                let Some((end, next_offset)) = cut else {
-                    return Ok(ReadSlice::empty(from));
-                };
-                (end, next_offset, limit_offset)
-            }
-        };
-        self.memos.put(
-            next_offset,
-            BatchLocation {
-                position: end,
-                ..start
-            },
-        );
-        let bytes = u32::try_from(end - start.position)
-            .map_err(|_| io::Error::new(io::ErrorKind::InvalidData, "a segment above 4 GiB"))?;
-        // The record cache keeps the next records for this reader. Without it, only the page cache can.
-        if start.base_offset == self.active.segment.base_offset && self.cache_for_readers().is_none() {
-            self.active.read_behind_tail = Some(reactor::now());
-        }
-        let Some((segment, dir)) = self.segment_mut(start.base_offset) else {
-            return Ok(ReadSlice::empty(from));
-        };
-        let file = segment.file(dir)?;
-        let slice = FileSlice {
-            positions: start.position..end,
-            segment: start.base_offset,
-            // If a header has given `next_offset`, it may be the raised one.
-            offsets: from..next_offset.min(limit_offset),
-        };
-        let piece = slice.into_chunk(file, &self.integrity.failed_check)?;
-        Ok(ReadSlice {
-            pieces: vec![piece],
-            bytes,
-            next_offset,
-        })
-    }
-
-    /// The end of an answer far from the end of the active segment. Such a reader need not find the high watermark: that moves with every
-    /// commit, and after a direct write only the disk has its header.
-    fn cut_far_behind(
-        &mut self,
-        start: BatchLocation,
-        span: &Span,
-        read_from: ReadFrom,
-    ) -> Result<Option<(u64, Offset)>, ScanError> {
-        let size_bytes = self.active.tail.written();
-        let far_from = start.position + u64::from(span.max_bytes) + NEAR_END_BYTES;
-        if start.base_offset != self.active.segment.base_offset || size_bytes <= far_from {
-            return Ok(None);
-        }
-        let cut = self.cut(start, size_bytes, span, read_from)?;
-        Ok(cut.filter(|(_, next_offset)| *next_offset <= span.below))
-    }
-
-    /// Bytes of a segment that are in its file.
-    pub(crate) fn readable_bytes(&self, base_offset: Offset) -> u64 {
-        if base_offset == self.active.segment.base_offset {
-            return self.active.tail.written();
-        }
-        self.closed
-            .get(&base_offset)
-            .map_or(0, |segment| segment.size_bytes)
-    }
-
-    pub(crate) fn segment_id(&self, base_offset: Offset) -> Option<u64> {
-        if base_offset == self.active.segment.base_offset {
-            return Some(self.active.segment.id);
-        }
-        self.closed.get(&base_offset).map(|segment| segment.id)
-    }
-
-    /// The start of the first batch that ends at or after `from`. `None` if there is none.
-    pub(crate) fn locate(
-        &mut self,
-        from: Offset,
-        read_from: ReadFrom,
-    ) -> Result<Option<BatchLocation>, ScanError> {
-        if let Some(location) = self.memos.take(from)
-            && self.segment_id(location.base_offset) == Some(location.segment_id)
-            && location.position < self.readable_bytes(location.base_offset)
-        {
-            return Ok(Some(location));
-        }
-        let mut base_offset = self.floor_segment(from);
-        loop {
-            if let Some(location) = self.locate_in(base_offset, from, read_from)? {
-                return Ok(Some(location));
-            }
-            if base_offset == self.active.segment.base_offset {
-                return Ok(None);
-            }
-            self.check_gap(base_offset, from)?;
-            base_offset = self.end_of_closed(base_offset);
+    pub(crate) fn remote_error(&self, offset: Offset) -> ReadError {
+        ReadError::Remote {
+            partition: self.partition.clone(),
+            local_start: self.offsets.local_start(),
+            found: offset,
         }
     }
+}
 
-    /// Base offset of the last segment that begins at or before `offset`, or of the first segment of all.
-    pub(crate) fn floor_segment(&self, offset: Offset) -> Offset {
-        if offset >= self.active.segment.base_offset {
-            return self.active.segment.base_offset;
-        }
-        let floor = self
-            .closed
-            .range(..=offset)
-            .next_back()
-            .or_else(|| self.closed.iter().next());
-        floor.map_or(self.active.segment.base_offset, |(base, _)| *base)
+impl CachedLog for Inner {
+    fn drop_oldest_chunk(&self) {
+        let state = &mut *self.state.borrow_mut();
+        state.recent.drop_oldest_chunk(&mut state.segments.active.tail);
     }
 
-    /// Like [`State::locate`], but within one segment.
-    pub(crate) fn locate_in(
-        &mut self,
-        base_offset: Offset,
-        from: Offset,
-        read_from: ReadFrom,
-    ) -> Result<Option<BatchLocation>, ScanError> {
-        let interval_bytes = self.config.index_interval_bytes;
-        let (segment_id, batch) = if base_offset == self.active.segment.base_offset {
-            let floor =
-                relative(base_offset, from).and_then(|offset| self.active.index.offsets.floor(offset));
-            let position = self.active_floor(floor, read_from)?;
-            let end = self.active.tail.written();
-            let segment = &mut self.active.segment;
-            let found = segment.find_offset(&self.dir, position, end, read_from, from)?;
-            (segment.id, found)
-        } else {
-            let Some(segment) = self.closed.get_mut(&base_offset) else {
-                return Ok(None);
-            };
-            (
-                segment.id,
-                segment.find(&self.dir, interval_bytes, from, read_from)?,
-            )
-        };
-        Ok(batch.map(|batch| BatchLocation {
-            base_offset,
-            segment_id,
-            position: batch.position,
-        }))
-    }
-
-    /// The position at which reads of a segment stop: after its last batch that is completely below `below`. Also
-    /// returns the offset at which the next read continues.
-    fn limit(
-        &mut self,
-        base_offset: Offset,
-        below: Offset,
-        read_from: ReadFrom,
-    ) -> Result<(u64, Offset), ScanError> {
-        let size_bytes = self.readable_bytes(base_offset);
-        let (segment_end, segment_id) = if base_offset == self.active.segment.base_offset {
-            (self.end_offset, self.active.segment.id)
-        } else {
-            let end = self.end_of_closed(base_offset);
-            match self.closed.get(&base_offset) {
-                Some(segment) => (end, segment.id),
-                None => return Ok((0, base_offset)),
-            }
-        };
-        if below >= segment_end {
-            return Ok((size_bytes, segment_end));
-        }
-        let known = self.memos.bound.filter(|bound| {
-            bound.location.segment_id == segment_id
-                && bound.below <= below
-                && bound.location.position <= size_bytes
-        });
-        if let Some(bound) = known
-            && bound.below == below
-        {
-            return Ok((bound.location.position, bound.next_offset));
-        }
-        // The bound advances with every commit, so the new one is only a few headers further, unless the readers have paused.
-        let from = match known.filter(|bound| size_bytes - bound.location.position <= NEAR_END_BYTES) {
-            Some(bound) => bound.location.position,
-            None => self
-                .locate_in(base_offset, below, read_from)?
-                .map_or(size_bytes, |location| location.position),
-        };
-        let Some((segment, dir)) = self.segment_mut(base_offset) else {
-            return Ok((0, base_offset));
-        };
-        let wanted = |batch: &BatchAt| batch.header.last_offset() >= below;
-        let found = segment.find_from(dir, from, size_bytes, read_from, wanted)?;
-        if let Some(batch) = found {
-            batch.check_within(&(base_offset..segment_end))?;
-        }
-        let position = found.map_or(size_bytes, |batch| batch.position);
-        let next_offset = found.map_or(below, |batch| batch.header.base_offset().min(below));
-        let location = BatchLocation {
-            base_offset,
-            segment_id,
-            position,
-        };
-        self.memos.bound = Some(Bound {
-            below,
-            location,
-            next_offset,
-        });
-        Ok((position, next_offset))
-    }
-
-    /// The end of an answer of at most `max_bytes`: after the last batch that fits. `None` if the first batch does not
-    /// fit and the reader does not require one.
-    fn cut(
-        &mut self,
-        start: BatchLocation,
-        limit: u64,
-        span: &Span,
-        read_from: ReadFrom,
-    ) -> Result<Option<(u64, Offset)>, ScanError> {
-        let interval_bytes = self.config.index_interval_bytes;
-        let target = start.position + u64::from(span.max_bytes);
-        let floor = if start.base_offset == self.active.segment.base_offset {
-            let position = u32::try_from(target).unwrap_or(u32::MAX);
-            let floor = self.active.index.offsets.floor_by_position(position);
-            self.active_floor(floor, read_from)?
-        } else {
-            match self.closed.get_mut(&start.base_offset) {
-                Some(segment) => segment.floor_by_position(&self.dir, interval_bytes, target, read_from)?,
-                None => 0,
-            }
-        };
-        let Some((segment, dir)) = self.segment_mut(start.base_offset) else {
-            return Ok(None);
-        };
-        let file = &segment.file(dir)?;
-        let within = Within { file, read_from };
-        let mut window = Window::new(&within, limit, SCAN_BYTES);
-        let mut end = floor.max(start.position);
-        let mut next_offset = None;
-        while let Some(batch) = window.header(end)? {
-            batch.check_follows(next_offset.unwrap_or(start.base_offset))?;
-            let is_first = batch.position == start.position;
-            if !span.allows(batch.end() - start.position, is_first) {
-                // the index may point to this batch; then its header gives the offset of the next read
-                next_offset.get_or_insert(batch.header.base_offset());
-                break;
-            }
-            end = batch.end();
-            next_offset = Some(batch.header.next_offset());
-        }
-        Ok(next_offset
-            .filter(|_| end > start.position)
-            .map(|next_offset| (end, next_offset)))
+    fn drop_unclaimed_chunk(&self) -> bool {
+        let state = &mut *self.state.borrow_mut();
+        state
+            .recent
+            .drop_unclaimed_chunk(&mut state.segments.active.tail, state.offsets.local_start())
     }
 }

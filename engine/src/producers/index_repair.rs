@@ -20,13 +20,13 @@ fn read_valid(dir: &Path, base_offset: Offset) -> io::Result<(Vec<u8>, Vec<Abort
 }
 
 /// Whether the index of a segment names an abort marker at this offset.
-pub(crate) fn has_marker(dir: &Path, base_offset: Offset, marker: Offset) -> io::Result<bool> {
+pub(super) fn has_marker(dir: &Path, base_offset: Offset, marker: Offset) -> io::Result<bool> {
     let (_, entries) = read_valid(dir, base_offset)?;
     Ok(entries.iter().any(|entry| entry.last_offset == marker))
 }
 
 /// Whether [`restore`] would keep all entries before `from`. It takes a damaged one for a torn one, and removes it with all later ones.
-pub(crate) fn can_restore(
+pub(super) fn can_restore(
     dir: &Path,
     base_offset: Offset,
     from: Offset,
@@ -47,7 +47,7 @@ pub(crate) fn can_restore(
 /// Earlier entries are on the disk and stay untouched. An interrupted rewrite would lose them, and no later start reads
 /// their markers. The other entries are always written and synced, even if the file looks right: the page cache may
 /// differ from the disk.
-pub(crate) fn restore(
+pub(super) fn restore(
     dir: &Path,
     base_offset: Offset,
     from: Offset,

@@ -2,17 +2,18 @@
 //!
 //! [`ProducerStates`] has the rules, and recognises a retried batch.
 
-pub(crate) mod index_repair;
+mod index_repair;
 pub mod producer_snapshot;
+mod scan;
 mod snapshots;
 mod states;
-pub(crate) mod transaction_checksums;
+mod transaction_checksums;
 mod transaction_indexes;
 
-pub use states::{ProducerEntry, ProducerError, ProducerStates};
+pub use states::{ProducerBatch, ProducerEntry, ProducerError, ProducerStates};
 
 pub(crate) use producer_snapshot::SnapshotError;
+pub(crate) use scan::{ProducerScan, read_snapshot};
 pub(crate) use snapshots::Snapshots;
-pub(crate) use states::{ProducerBatch, Verdict};
-pub(crate) use transaction_checksums::Checksums;
-pub(crate) use transaction_indexes::TransactionIndexes;
+pub(crate) use states::Verdict;
+pub(crate) use transaction_indexes::{TransactionIndexes, TransactionReader};

@@ -28,7 +28,6 @@ use types::{Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 const VERSION: i16 = 1;
 const CRC_START: usize = 6;
-
 /// Bytes before the first entry.
 pub const HEADER_BYTES: usize = 10;
 pub const ENTRY_BYTES: usize = 46;

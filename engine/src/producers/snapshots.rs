@@ -1,7 +1,11 @@
 //! The producer snapshot files that a log has.
 
 use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 
+use reactor::disk;
+
+use crate::format::{FileKind, FileName, Suffix};
 use types::Offset;
 
 /// The newest snapshot of a checkpoint may not be on the disk yet, so the one before it stays.
@@ -57,8 +61,14 @@ impl Snapshots {
         self.aids.retain(|aid| *aid != offset);
     }
 
-    /// Returns whether it has removed one. The newest stays, because the next start begins with it.
-    pub(crate) fn remove_unless_newest(&mut self, offset: Offset) -> bool {
-        self.all.last() != Some(&offset) && self.all.remove(&offset)
+    /// Marks the snapshot of a removed segment as deleted, and returns its new path. The newest stays: the next start begins with it.
+    pub(crate) fn discard(&mut self, dir: &Path, offset: Offset) -> Option<PathBuf> {
+        if self.all.last() == Some(&offset) || !self.all.remove(&offset) {
+            return None;
+        }
+        let gone = FileName::new(offset, FileKind::ProducerSnapshot, Suffix::Deleted).in_dir(dir);
+        disk::rename(&FileKind::ProducerSnapshot.path(dir, offset), &gone)
+            .ok()
+            .map(|()| gone)
     }
 }

@@ -26,10 +26,8 @@ use types::{Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 /// Batches kept per producer: an idempotent client may have at most this many in flight.
 pub const BATCHES_KEPT: usize = 5;
-
 /// Half of all sequences. They wrap around, and one after a gap must not look like an earlier one.
 const EARLIER_SEQUENCES_MAX: i32 = 1 << 30;
-
 /// Producers remembered per log. A guess: at some 200 bytes each, a log needs at most 50 MiB. Beyond this number, the
 /// producers that were silent longest expire early.
 pub const PRODUCERS_MAX: usize = 1 << 18;
@@ -112,7 +110,7 @@ impl ProducerEntry {
         start.is_some_and(|start| start <= batch.first_offset())
     }
 
-    /// Adds a batch. If there are [`BATCHES_KEPT`] already, removes the oldest.
+    /// Adds a batch. If there are `BATCHES_KEPT` already, removes the oldest.
     pub fn push(&mut self, batch: WrittenBatch) {
         if self.batch_count == 0 {
             self.earlier_sequences = 0;
@@ -220,8 +218,8 @@ pub struct ProducerBatch {
 
 /// All producers of one log.
 ///
-/// Invariants: `ended_transactions` is in the order of the markers; `open_transactions` has a transaction under its first offset exactly while its producer's entry names
-/// it; all state comes from offsets below `end_offset`.
+/// Invariants: `ended_transactions` is in the order of the markers; `open_transactions` has a transaction under its first offset exactly
+/// while its producer's entry names it; all state comes from offsets below `end_offset`.
 #[derive(Clone, Debug, Default)]
 pub struct ProducerStates {
     producers: HashMap<ProducerId, ProducerEntry>,

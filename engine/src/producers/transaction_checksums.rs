@@ -41,19 +41,19 @@ impl Checksums {
             .is_none_or(|stored| *stored == UNKNOWN || entry.map(crc32c) == Some(*stored))
     }
 
-    pub(crate) fn allow_all(&self, index: &[u8]) -> bool {
+    pub(super) fn allow_all(&self, index: &[u8]) -> bool {
         let mut entries = index.chunks_exact(ENTRY_BYTES);
         (0..self.0.len()).all(|at| self.allow(at, entries.next()))
             || planted::is(Bug::TransactionIndexNotChecked)
     }
 
-    pub(crate) fn cover(&self, entry_count: usize) -> bool {
+    pub(super) fn cover(&self, entry_count: usize) -> bool {
         self.0.len() >= entry_count && !self.0.contains(&UNKNOWN)
     }
 }
 
 /// Replaces the checksums from entry number `first` on by those of the encoded `entries`.
-pub(crate) fn store(dir: &Path, base_offset: Offset, first: u64, entries: &[u8]) {
+pub(super) fn store(dir: &Path, base_offset: Offset, first: u64, entries: &[u8]) {
     let checksums = entries.chunks_exact(ENTRY_BYTES).map(crc32c);
     let bytes: Vec<u8> = checksums.flat_map(u32::to_le_bytes).collect();
     let (path, position) = (path(dir, base_offset), first * CHECKSUM_BYTES as u64);

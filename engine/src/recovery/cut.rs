@@ -27,39 +27,32 @@ impl Recovery {
         if self.quarantines.contains_key(&segment.base_offset) {
             return Ok(());
         }
-        let file = File::open(
-            &self.path(segment.base_offset, FileKind::Log),
-            OpenMode::ReadWrite,
-        )
-        .map_err(|source| self.io("open segment", source))?;
+        let file = self.open_segment(segment.base_offset, OpenMode::ReadWrite)?;
         let size_bytes = segment.size_bytes;
         // If the segment was closed shortly before a crash, its indexes may be incomplete.
         let end = match self.position_of(&segment, &file, recovery_point)? {
             Some((_, end)) => Some(end),
-            None => end_by_headers(&file, size_bytes, recovery_point)
-                .map_err(|source| self.io("read segment", source))?,
+            None => end_by_headers(&file, size_bytes, recovery_point).map_err(self.failed("read segment"))?,
         };
         // A compacted segment may end earlier: compaction wrote and synced a new file.
         if let Some(end) = end.filter(|end| *end < size_bytes) {
             tracing::warn!(partition = %self.partition, segment = %segment.base_offset, end, size_bytes,
                 "bytes behind the end of a segment truncated");
-            file.set_len(end).map_err(|source| self.io("truncate", source))?;
+            file.set_len(end).map_err(self.failed("truncate"))?;
             if let Some(segment) = self.segments.get_mut(before) {
                 segment.size_bytes = end;
             }
         } else {
             // A failed sync may have dropped the truncation of the roll, while the cache still shows the right length. The next
             // sync stores that length only if it is set again.
-            file.set_len(size_bytes)
-                .map_err(|source| self.io("truncate", source))?;
+            file.set_len(size_bytes).map_err(self.failed("truncate"))?;
         }
         if self.purpose == Purpose::Replay {
             return Ok(()); // the replay syncs everything at once at its end
         }
         // Also if the length is right. The last process may have truncated the file without a sync. A power cut would
         // bring the bytes back when the recovery point has moved on, and no start would look at them again.
-        file.sync_data_blocking()
-            .map_err(|source| self.io("sync segment", source))
+        file.sync_data_blocking().map_err(self.failed("sync segment"))
     }
 
     /// Whether segment number `at` is the last one, and has only zeros from `position` on, where no synced batch is missing.
@@ -81,7 +74,7 @@ impl Recovery {
         loop {
             let bytes = window
                 .bytes(position, SCAN_BYTES)
-                .map_err(|source| self.io("read segment", source))?;
+                .map_err(self.failed("read segment"))?;
             if bytes.is_empty() || bytes.iter().any(|byte| *byte != 0) {
                 return Ok(bytes.is_empty());
             }
@@ -108,7 +101,7 @@ impl Recovery {
         };
         self.quarantines.remove(&active);
         disk::remove_if_present(&self.path(active, FileKind::Quarantine))
-            .map_err(|error| self.io("remove quarantine", error))
+            .map_err(self.failed("remove quarantine"))
     }
 
     /// Quarantines the damage in segment number `at`, if that segment was closed and synced. Then returns the base offset of
@@ -126,7 +119,7 @@ impl Recovery {
         }
         let (base_offset, end) = (segment.base_offset, next.base_offset);
         let found = quarantine_now(&self.dir, base_offset, end, segment.size_bytes)
-            .map_err(|source| self.io("verify segment", source))?;
+            .map_err(self.failed("verify segment"))?;
         // The scrubber does not check leader epochs.
         if found.is_empty() {
             return Ok(None);
@@ -145,7 +138,7 @@ impl Recovery {
         }
         synced_segments::remove(&self.dir)
             .and_then(|()| disk::sync_dir(&self.dir))
-            .map_err(|source| self.io("remove synced segments", source))
+            .map_err(self.failed("remove synced segments"))
     }
 
     /// Removes the segments from number `keep` on, and reports the truncation. `position` is where the last remaining
@@ -206,10 +199,8 @@ impl Recovery {
             } else {
                 disk::remove_file(&path)
             };
-            match done {
-                Ok(()) => {}
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                Err(source) => return Err(self.io("remove segment", source)),
+            if let Some(source) = done.err().filter(|error| error.kind() != io::ErrorKind::NotFound) {
+                return Err(self.io("remove segment", source));
             }
         }
         Ok(())
@@ -224,7 +215,7 @@ impl Recovery {
             position..segment.size_bytes,
             offset,
         )
-        .map_err(|source| self.io("keep damaged tail", source))
+        .map_err(self.failed("keep damaged tail"))
     }
 
     /// Empties the log, and begins it at `log_start`.
@@ -241,7 +232,7 @@ impl Recovery {
         let path = self.path(log_start, FileKind::Log);
         File::open(&path, OpenMode::Create)
             .and_then(|file| file.set_len(0))
-            .map_err(|source| self.io("create segment", source))?;
+            .map_err(self.failed("create segment"))?;
         self.segments.push(Found {
             base_offset: log_start,
             size_bytes: 0,

@@ -91,8 +91,7 @@ impl Recovery {
     pub(super) fn rebuild_epochs(&mut self) -> Result<(), OpenError> {
         let mut previous: Option<(LeaderEpoch, Offset)> = None;
         for segment in &self.segments {
-            let file = File::open(&self.path(segment.base_offset, FileKind::Log), OpenMode::Read)
-                .map_err(|source| self.io("open segment", source))?;
+            let file = self.open_segment(segment.base_offset, OpenMode::Read)?;
             let mut window = Window::new(&file, segment.size_bytes, SCAN_BYTES);
             let mut position = 0;
             loop {
@@ -131,7 +130,7 @@ impl Recovery {
         if is_stale && !self.may_do_without_epochs() {
             // a full disk must not prevent the start: the log is readable without this file
             write_epochs(&self.dir.join(LEADER_EPOCH_CHECKPOINT), &self.epochs.encode())
-                .map_err(|source| self.io("write leader epochs", source))?;
+                .map_err(self.failed("write leader epochs"))?;
             self.has_epoch_file = true;
         }
         Ok(())

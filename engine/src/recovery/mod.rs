@@ -2,7 +2,7 @@
 //!
 //! After a clean stop, recovery scans only the few batches after the active segment's last index entry. Otherwise it
 //! checks every batch after the recovery point. These are the writes since the last checkpoint, however long the log
-//! is. If there is a journal, [`crate::journal::replay()`] has already copied its records into the segments.
+//! is. If there is a journal, [`replay()`] has already copied its records into the segments.
 //!
 //! A record is acknowledged when a commit covers it. The record is then in the journal, or a sync has covered its
 //! bytes, the directory entry of its segment, and everything before them.
@@ -18,7 +18,7 @@
 //! - The same before the recovery point: also truncate, but log an error and keep the removed bytes beside the log as
 //!   `*.damaged`. The disk lost acknowledged data. Offsets must not have holes, so the log could not serve the later
 //!   records anyway.
-//! - The same in a closed segment that was synced after the checkpoint of the recovery point (`super::synced_segments`):
+//! - The same in a closed segment that was synced after the checkpoint of the recovery point (`format::synced_segments`):
 //!   quarantine the bad range, as the scrubber does, and keep all other batches. The disk lost acknowledged data.
 //! - The last segment has a quarantine: remove that. The log was truncated, and the scrubber finds what is left of the damage.
 //! - A segment at or after the recovery point begins after the end of the previous one: remove it and all later ones.
@@ -46,11 +46,11 @@
 //!   start. Records below it were deleted on purpose. The files stay, because the checkpoint that has the log start has
 //!   no checksum.
 //! - There is no segment: begin an empty one at the log start. An acknowledged record implies a synced directory entry.
-//! - The last segment is reused: first cut it to its own bytes, see [`super::reuse`]. Each acknowledged batch is below
+//! - The last segment is reused: first cut it to its own bytes, see `reuse`. Each acknowledged batch is below
 //!   its length, has a receipt, or is in the journal.
 //! - The first segment of a tiered log begins after the log start: keep the log start, also without `ringlog-remote`. The
 //!   bucket has the records between, and the leader would delete them if the log start rose.
-//! - There are `.deleted`, `.cleaned`, `.swap` or `.tmp` files: see [`super::leftovers`].
+//! - There are `.deleted`, `.cleaned`, `.swap` or `.tmp` files: see `leftovers`.
 //!
 //! Recovery may be interrupted at any point: the next run has the same result. It removes segments from the end of the
 //! log, before it truncates the damaged one.
@@ -92,26 +92,32 @@ use crate::format::{
 };
 use crate::planted::{self, Bug};
 use crate::producers::{ProducerStates, TransactionIndexes};
-use crate::segment::{Found, OpenError, last_batch_end, load_quarantines, read_tail, scan_index};
+use crate::segment::{
+    Found, FoundSegments, OpenError, last_batch_end, load_quarantines, read_tail, scan_index,
+};
 use leftovers::Leftovers;
 use replay::bring_back::bring_back;
 use types::{Offset, PartitionId, Timestamp, TopicIdPartition};
 
 pub use flag_files::purge::Purge;
 pub use flag_files::truncations::TruncationNotes;
-pub use replay::journaled::{Journaled, JournaledBatch};
 pub use replay::owner::{Owner, Owners};
-pub use replay::{replay, resume};
+#[cfg(not(feature = "internals"))]
+pub(crate) use replay::{journaled::Journaled, replay, resume};
+#[cfg(feature = "internals")]
+pub use replay::{
+    journaled::{Journaled, JournaledBatch},
+    replay, resume,
+};
 
 pub(crate) use cut::keep_damaged_bytes;
-pub(crate) use flag_files::{FlagFiles, HAS_GAPS, REFETCH, SEAMLESS_FROM, TORN, log_start, truncations};
-pub(crate) use producers::Known;
+pub(crate) use flag_files::{FlagFiles, log_start, truncations};
 pub(crate) use reuse::end_reuse;
 
 /// The state of a log, as the files of the data directory describe it.
 #[derive(Copy, Clone, Debug, Default, PartialEq, Eq)]
 pub struct OpenState {
-    /// The broker stopped cleanly: the files are as [`super::Log::close`] left them.
+    /// The broker stopped cleanly: the files are as [`crate::log::Log::close`] left them.
     pub clean: bool,
     /// Everything below was synced.
     pub recovery_point: Option<Offset>,
@@ -177,10 +183,7 @@ pub(crate) struct RecoveryRules {
 #[derive(Debug)]
 pub(crate) struct Loaded {
     pub(crate) topic_id: Option<Uuid>,
-    pub(crate) closed: Vec<Found>,
-    pub(crate) active: Found,
-    pub(crate) active_index: SegmentIndex,
-    pub(crate) end_offset: Offset,
+    pub(crate) segments: FoundSegments,
     pub(crate) log_start: Offset,
     /// The offset of `ringlog-log-start-*`.
     pub(crate) named_start: Option<Offset>,
@@ -191,7 +194,7 @@ pub(crate) struct Loaded {
     pub(crate) producers: ProducerStates,
     pub(crate) snapshots: BTreeSet<Offset>,
     pub(crate) transactions: TransactionIndexes,
-    pub(crate) quarantines: BTreeMap<Offset, Quarantine>,
+
     pub(crate) flag_files: FlagFiles,
     /// The producers and the aborted transactions were read around a bad range, and may lack what that range had.
     pub(crate) has_skipped_damage: bool,
@@ -214,13 +217,13 @@ pub(crate) struct FoundEnd {
     pub(crate) end_offset: Offset,
     /// Everything below was synced, according to the checkpoint and the partition's files.
     pub(crate) synced: Option<Offset>,
-    pub(crate) interrupted: TruncationNotes,
+    interrupted: TruncationNotes,
     pub(crate) findings: TailFindings,
     /// Base offset and valid bytes of the last segment, if there is one.
     pub(crate) last: Option<(Offset, u64)>,
     /// The leader epochs of these batches, and whether their checkpoint file is stale.
     pub(crate) epochs: EpochCache,
-    pub(crate) are_epochs_stale: bool,
+    are_epochs_stale: bool,
 }
 
 /// Finds the end of the log in `dir`, where the journal's replay continues. Truncates invalid data after it. Syncs
@@ -348,29 +351,18 @@ impl Recovery {
         }
         self.release_active()?;
         let base_offsets: Vec<Offset> = self.segments.iter().map(|segment| segment.base_offset).collect();
-        self.report.orphans_removed = leftovers::remove_orphans(&self.dir, &base_offsets)
-            .map_err(|source| self.io("remove orphans", source))?;
+        self.report.orphans_removed =
+            leftovers::remove_orphans(&self.dir, &base_offsets).map_err(self.failed("remove orphans"))?;
         self.save_epochs(log_start, end_offset)?;
-        let (producers, snapshots) = Known {
-            dir: &self.dir,
-            segments: &self.segments,
-            quarantines: &self.quarantines,
-            rules: &self.rules,
-            log_start: local_start,
-            end_offset,
-        }
-        .load(self.start, &mut self.transactions)
-        .map_err(|error| self.scan_error(error))?;
-        disk::sync_dir(&self.dir).map_err(|source| self.io("sync directory", source))?;
+        let (producers, snapshots) = self
+            .load_producers(local_start, end_offset)
+            .map_err(|error| self.scan_error(error))?;
+        disk::sync_dir(&self.dir).map_err(self.failed("sync directory"))?;
         let Some(active) = self.segments.pop() else {
             return Err(self.io("list segments", io::ErrorKind::NotFound.into()));
         };
         Ok(Loaded {
             topic_id,
-            closed: std::mem::take(&mut self.segments),
-            active,
-            active_index,
-            end_offset,
             log_start,
             named_start: self.named_start,
             local_start,
@@ -382,7 +374,13 @@ impl Recovery {
             transactions: std::mem::take(&mut self.transactions),
             flag_files: self.flag_files.clone(),
             has_skipped_damage: !self.start.clean && !self.quarantines.is_empty(),
-            quarantines: std::mem::take(&mut self.quarantines),
+            segments: FoundSegments {
+                closed: std::mem::take(&mut self.segments),
+                active,
+                active_index,
+                end_offset,
+                quarantines: std::mem::take(&mut self.quarantines),
+            },
             report: std::mem::take(&mut self.report),
         })
     }
@@ -394,7 +392,7 @@ impl Recovery {
             return Ok(());
         }
         self.named_start = Some(Offset::ZERO);
-        log_start::lower_to(&self.dir, Offset::ZERO).map_err(|source| self.io("lower log start", source))
+        log_start::lower_to(&self.dir, Offset::ZERO).map_err(self.failed("lower log start"))
     }
 
     /// The log start and the local log start.
@@ -429,10 +427,10 @@ impl Recovery {
         if disk::exists(&self.dir) {
             return Ok(());
         }
-        disk::create_dir_all(&self.dir).map_err(|source| self.io("create directory", source))?;
+        disk::create_dir_all(&self.dir).map_err(self.failed("create directory"))?;
         match self.dir.parent() {
             Some(parent) if !parent.as_os_str().is_empty() => {
-                disk::sync_dir(parent).map_err(|source| self.io("sync data directory", source))
+                disk::sync_dir(parent).map_err(self.failed("sync data directory"))
             }
             _ => Ok(()),
         }
@@ -451,7 +449,7 @@ impl Recovery {
         }
     }
 
-    /// Restores records that were put aside while the log's files were not writable (see [`aside`]). This comes first,
+    /// Restores records that were put aside while the log's files were not writable (see `bring_back`). This comes first,
     /// because later appends follow these records.
     fn bring_back(&mut self, topic_id: Option<Uuid>) -> Result<(), OpenError> {
         let name = self.partition.rsplit_once('-');
@@ -481,12 +479,11 @@ impl Recovery {
     }
 
     fn end_reuse(&self, receipts: &[Receipt]) -> Result<(), OpenError> {
-        reuse::end_reuse(&self.dir, &self.start, receipts)
-            .map_err(|source| self.io("cut reused segment", source))
+        reuse::end_reuse(&self.dir, &self.start, receipts).map_err(self.failed("cut reused segment"))
     }
 
     fn list_segments(&mut self) -> Result<(), OpenError> {
-        let entries = disk::read_dir(&self.dir).map_err(|source| self.io("list directory", source))?;
+        let entries = disk::read_dir(&self.dir).map_err(self.failed("list directory"))?;
         let mut quarantined = Vec::new();
         for entry in entries {
             match FileName::parse(&entry.name) {
@@ -496,7 +493,7 @@ impl Recovery {
                     kind: FileKind::TransactionIndex | FileKind::TransactionChecksums,
                     suffix: Suffix::Live,
                 }) => {
-                    self.transactions.base_offsets.insert(base_offset);
+                    self.transactions.insert(base_offset);
                 }
                 Some(name) if name.kind == FileKind::OffsetIndex && name.suffix == Suffix::Live => {
                     self.indexed.insert(name.base_offset);
@@ -507,7 +504,7 @@ impl Recovery {
                 Some(name) if name.kind == FileKind::Log && name.suffix == Suffix::Live => {
                     let size_bytes = File::open(&name.in_dir(&self.dir), OpenMode::Read)
                         .and_then(|file| file.len())
-                        .map_err(|source| self.io("open segment", source))?;
+                        .map_err(self.failed("open segment"))?;
                     self.segments.push(Found {
                         base_offset: name.base_offset,
                         size_bytes,
@@ -515,12 +512,11 @@ impl Recovery {
                 }
                 None if self.flag_files.read_name(&entry.name) => {}
                 None if entry.name == SYNCED_SEGMENTS => {
-                    self.synced = synced_segments::read(&self.dir)
-                        .map_err(|source| self.io("read synced segments", source))?;
+                    self.synced =
+                        synced_segments::read(&self.dir).map_err(self.failed("read synced segments"))?;
                 }
                 None if entry.name == REMOTE_PART => {
-                    self.remote = RemoteFile::read(&self.dir)
-                        .map_err(|source| self.io("read ringlog-remote", source))?;
+                    self.remote = RemoteFile::read(&self.dir).map_err(self.failed("read ringlog-remote"))?;
                 }
                 None => self.named_start = self.named_start.max(log_start::parse(&entry.name)),
                 _ => {}
@@ -547,8 +543,7 @@ impl Recovery {
             return Ok(None);
         };
         let base_offset = active.base_offset;
-        let file = File::open(&self.path(base_offset, FileKind::Log), OpenMode::Read)
-            .map_err(|source| self.io("open segment", source))?;
+        let file = self.open_segment(base_offset, OpenMode::Read)?;
         let tail = read_tail(&self.dir, base_offset, &file, active.size_bytes).or_else(|error| match error {
             // The index is missing or wrong. The batch headers have the same information.
             ScanError::Io(error)
@@ -573,5 +568,13 @@ impl Recovery {
             }
             Err(ScanError::Io(source)) => Err(self.io("read log", source)),
         }
+    }
+
+    fn failed(&self, operation: &'static str) -> impl Fn(io::Error) -> OpenError {
+        move |source| self.io(operation, source)
+    }
+
+    fn open_segment(&self, base_offset: Offset, mode: OpenMode) -> Result<File, OpenError> {
+        File::open(&self.path(base_offset, FileKind::Log), mode).map_err(self.failed("open segment"))
     }
 }

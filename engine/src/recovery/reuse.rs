@@ -81,17 +81,10 @@ fn follow(segment: &File, length: ReusedLength, receipts: &[Receipt]) -> io::Res
 }
 
 fn has_bytes(segment: &File, receipt: &Receipt) -> io::Result<bool> {
-    let mut hasher = XxHash3_64::with_seed(receipt.life.get());
-    let mut window = Window::new(segment, receipt.to.get().min(segment.len()?), BULK_BYTES);
-    let mut position = receipt.from.get();
-    loop {
-        let bytes = window.bytes(position, BULK_BYTES)?;
-        if bytes.is_empty() {
-            return Ok(receipt.to == position && receipt.hash == hasher.finish());
-        }
-        hasher.write(bytes);
-        position += bytes.len() as u64;
-    }
+    let (mut hasher, to) = (XxHash3_64::with_seed(receipt.life.get()), receipt.to.get());
+    let mut window = Window::new(segment, to.min(segment.len()?), BULK_BYTES);
+    let end = window.each_piece(receipt.from.get()..to, |bytes| hasher.write(bytes))?;
+    Ok(end == to && receipt.hash == hasher.finish())
 }
 
 #[cfg(test)]

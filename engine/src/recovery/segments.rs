@@ -5,9 +5,7 @@ use std::io;
 use reactor::{File, OpenMode};
 
 use super::{Purpose, Recovery};
-use crate::format::{
-    CheckStart, Damage, DamageAt, EpochCache, FileKind, ScanError, SegmentIndex, check_source_from,
-};
+use crate::format::{CheckStart, Damage, DamageAt, EpochCache, ScanError, SegmentIndex, check_source_from};
 use crate::planted::{self, Bug};
 use crate::segment::{Found, OpenError, is_disk_full, read_until, remove_indexes, write_whole};
 use types::{LeaderEpoch, Offset};
@@ -76,8 +74,7 @@ impl Recovery {
                 at += 1;
                 continue;
             }
-            let file = File::open(&self.path(base_offset, FileKind::Log), OpenMode::ReadWrite)
-                .map_err(|source| self.io("open segment", source))?;
+            let file = self.open_segment(base_offset, OpenMode::ReadWrite)?;
             let known = if at == first && is_tail_only && recovery_point > base_offset {
                 self.position_of(&segment, &file, recovery_point)?
             } else {
@@ -97,7 +94,7 @@ impl Recovery {
             };
             let check = |end| {
                 check_source_from(&file, position, end, start, index_before.clone())
-                    .map_err(|source| self.io("check segment", source))
+                    .map_err(self.failed("check segment"))
             };
             let mut checked = check(segment.size_bytes)?;
             if let Some(suspect) = checked.suspect_position {
@@ -134,7 +131,7 @@ impl Recovery {
             // also releases preallocated blocks
             if !planted::is(Bug::TornTailKept) {
                 file.set_len(checked.valid_bytes)
-                    .map_err(|source| self.io("truncate", source))?;
+                    .map_err(self.failed("truncate"))?;
             }
             at += 1;
             if self.purpose == Purpose::Replay {
@@ -145,8 +142,7 @@ impl Recovery {
             let looks_synced =
                 checked.batch_count == 0 && checked.valid_bytes == segment.size_bytes && is_tail_only;
             if !(planted::is(Bug::TruncationNotSyncedAtStart) && looks_synced) {
-                file.sync_data_blocking()
-                    .map_err(|source| self.io("sync segment", source))?;
+                file.sync_data_blocking().map_err(self.failed("sync segment"))?;
             }
             if at < self.segments.len() {
                 let mut finished = index.clone();
@@ -170,10 +166,9 @@ impl Recovery {
             {
                 // The log must open on a full disk, because only an open log has retention.
                 Err(error) if is_disk_full(&error) => {
-                    return remove_indexes(&self.dir, base_offset)
-                        .map_err(|source| self.io("remove index", source));
+                    return remove_indexes(&self.dir, base_offset).map_err(self.failed("remove index"));
                 }
-                written => written.map_err(|source| self.io("write index", source))?,
+                written => written.map_err(self.failed("write index"))?,
             }
         }
         Ok(())

@@ -3,10 +3,10 @@
 //! In 0.2.0 and earlier, a roll that failed could leave the new segment's file, while the log continued in the old segment. Such a file
 //! would hide the old segment's later records.
 
-use reactor::{File, OpenMode, disk};
+use reactor::{OpenMode, disk};
 
 use super::Recovery;
-use crate::format::{FileKind, SCAN_BYTES, ScanError, Window};
+use crate::format::{SCAN_BYTES, ScanError, Window};
 use crate::segment::{Found, OpenError, floor_position, remove_indexes};
 use types::Offset;
 
@@ -24,12 +24,12 @@ impl Recovery {
             }
             tracing::warn!(partition = %self.partition, segment = %base_offset, "empty segment inside the previous one removed");
             // An index without its log would count as a lost segment.
-            remove_indexes(&self.dir, base_offset).map_err(|source| self.io("remove index", source))?;
+            remove_indexes(&self.dir, base_offset).map_err(self.failed("remove index"))?;
             self.remove_segment(base_offset, false)?;
-            disk::sync_dir(&self.dir).map_err(|source| self.io("sync directory", source))?;
+            disk::sync_dir(&self.dir).map_err(self.failed("sync directory"))?;
             self.segments.remove(at);
             self.indexed.remove(&base_offset);
-            self.transactions.base_offsets.remove(&base_offset);
+            self.transactions.remove(base_offset);
             self.report.segments_removed += 1;
         }
         Ok(())
@@ -53,8 +53,7 @@ impl Recovery {
             base_offset,
             size_bytes,
         } = *segment;
-        let file = File::open(&self.path(base_offset, FileKind::Log), OpenMode::Read)
-            .map_err(|source| self.io("open segment", source))?;
+        let file = self.open_segment(base_offset, OpenMode::Read)?;
         let position = floor_position(&self.dir, base_offset, &file, size_bytes, offset);
         match Window::new(&file, size_bytes, SCAN_BYTES)
             .find(position, |batch| batch.header.last_offset() >= offset)

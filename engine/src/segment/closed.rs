@@ -27,7 +27,7 @@ impl ClosedSegments {
         self.size_bytes
     }
 
-    /// May close the files of the least recently used segment. Only [`Self::rewritten`] may change a segment's size.
+    /// May close the files of the least recently used segment. The caller must not change the size.
     pub(crate) fn get_mut(&mut self, base_offset: &Offset) -> Option<&mut Segment> {
         self.note_use(*base_offset);
         self.segments.get_mut(base_offset)
@@ -46,14 +46,6 @@ impl ClosedSegments {
         let segment = self.segments.remove(base_offset)?;
         self.size_bytes -= segment.size_bytes;
         Some(segment)
-    }
-
-    /// A repair has changed the batches of a segment, which now has `size_bytes`.
-    pub(crate) fn rewritten(&mut self, base_offset: Offset, size_bytes: u64) {
-        if let Some(mut segment) = self.remove(&base_offset) {
-            segment.rewritten(size_bytes);
-            self.insert(segment);
-        }
     }
 
     /// Closes the files of the segments that meet the condition.
@@ -112,12 +104,12 @@ mod tests {
                 let open_count =
                     |closed: &ClosedSegments| closed.values().filter(|one| one.is_open()).count();
                 for base_offset in (0..count).map(Offset) {
-                    let segment = Segment::new(0, base_offset, 10);
-                    let file = write_whole(&segment.path(dir, FileKind::Log), &[]).unwrap();
+                    let segment = Segment::new(dir.into(), 0, base_offset, 10);
+                    let file = write_whole(&segment.path(FileKind::Log), &[]).unwrap();
                     closed.insert(segment.with_file(file));
                 }
                 for base_offset in (0..count).map(Offset) {
-                    closed.get_mut(&base_offset).unwrap().file(dir).unwrap();
+                    closed.get_mut(&base_offset).unwrap().file().unwrap();
                     assert_eq!(open_count(&closed), OPEN_MAX);
                 }
                 let visits = Cell::new(0);
@@ -127,10 +119,10 @@ mod tests {
                 });
                 assert_eq!((visits.get(), open_count(&closed)), (OPEN_MAX, 0));
                 closed.remove(&Offset(0));
-                closed.rewritten(Offset(1), 13);
+
                 closed.size_bytes()
             });
-            assert_eq!(outcome.unwrap(), Outcome::Done(count as u64 * 10 - 7));
+            assert_eq!(outcome.unwrap(), Outcome::Done(count as u64 * 10 - 10));
         }
     }
 }

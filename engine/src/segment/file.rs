@@ -2,10 +2,14 @@
 //!
 //! The size and the path of a segment are always known. Its file is opened for the first read or write, and closed
 //! after some idle time. Readers hold clones of the file, so closing or deleting a segment does not disturb them.
+//!
+//! Neither Kafka's index files nor the checkpoints beside them have a checksum. So each entry is checked against its batch.
+//! Nothing else would detect a flipped bit, half an index, or the index of another segment.
+//! A wrong offset hides records. A wrong timestamp makes lookups by time skip records, and makes retention delete them too early.
 
-use std::cell::RefCell;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use reactor::{DirectFile, File, Instant, OpenMode};
 
@@ -13,14 +17,15 @@ use super::errors::is_disk_full;
 use super::index_file::OffsetIndexFile;
 use crate::format::{
     BULK_BYTES, BatchAt, Damage, DamageAt, FileKind, FileName, IndexDamage, IndexEntry, LargestTimestamp,
-    OffsetIndex, SCAN_BYTES, ScanError, SegmentIndex, Suffix, TimeEntry, TransactionSummary, Window, damaged,
-    relative, time_index,
+    OffsetIndex, SCAN_BYTES, ScanError, SegmentIndex, Suffix, TimeEntry, Window, damaged, relative,
+    time_index,
 };
 use crate::segment::read::read_from::{ReadFrom, Within};
 use types::{Offset, Timestamp};
 
 #[derive(Debug)]
 pub(crate) struct Segment {
+    pub(super) dir: Arc<Path>,
     /// Unique while the log is open. Read positions and compaction use it to notice that the segment was replaced.
     pub(crate) id: u64,
     pub(crate) base_offset: Offset,
@@ -31,8 +36,6 @@ pub(crate) struct Segment {
     pub(crate) verified: Timestamp,
     /// A roll or the scrubber has seen that the last batch ends where the next segment begins.
     pub(crate) reaches_next: bool,
-    /// `None` until the transaction index has matched its checksums.
-    pub(crate) transaction_summary: RefCell<Option<TransactionSummary>>,
     file: Option<File>,
     /// The segment's file, open for direct writes. The inner `None`: it could not be opened.
     direct: Option<Option<DirectFile>>,
@@ -40,21 +43,21 @@ pub(crate) struct Segment {
     final_bytes: u64,
     offset_index: Option<OffsetIndexFile>,
     /// Rebuilt indexes that found no space. They stay as long as open files would.
-    pub(crate) unwritten_index: Option<Box<SegmentIndex>>,
-    largest: Option<LargestTimestamp>,
+    pub(super) unwritten_index: Option<Box<SegmentIndex>>,
+    pub(super) largest: Option<LargestTimestamp>,
     last_used: Instant,
 }
 
 impl Segment {
-    pub(crate) fn new(id: u64, base_offset: Offset, size_bytes: u64) -> Self {
+    pub(crate) fn new(dir: Arc<Path>, id: u64, base_offset: Offset, size_bytes: u64) -> Self {
         Segment {
+            dir,
             id,
             base_offset,
             size_bytes,
             suffix: Suffix::Live,
             verified: Timestamp::NONE,
             reaches_next: false,
-            transaction_summary: RefCell::new(None),
             file: None,
             direct: None,
             final_bytes: u64::MAX,
@@ -65,27 +68,22 @@ impl Segment {
         }
     }
 
-    pub(crate) fn with_file(mut self, file: File) -> Self {
+    pub(super) fn with_file(mut self, file: File) -> Self {
         self.file = Some(file);
         self
     }
 
-    pub(crate) fn with_largest(mut self, largest: LargestTimestamp) -> Self {
-        self.largest = Some(largest);
-        self
-    }
-
-    pub(crate) fn path(&self, dir: &Path, kind: FileKind) -> PathBuf {
-        FileName::new(self.base_offset, kind, self.suffix).in_dir(dir)
+    pub(crate) fn path(&self, kind: FileKind) -> PathBuf {
+        FileName::new(self.base_offset, kind, self.suffix).in_dir(&self.dir)
     }
 
     /// The file. Opens it if necessary.
-    pub(crate) fn file(&mut self, dir: &Path) -> io::Result<File> {
+    pub(crate) fn file(&mut self) -> io::Result<File> {
         self.last_used = reactor::now();
         if let Some(file) = &self.file {
             return Ok(file.clone());
         }
-        let file = File::open(&self.path(dir, FileKind::Log), OpenMode::ReadWrite)?;
+        let file = File::open(&self.path(FileKind::Log), OpenMode::ReadWrite)?;
         file.advise_random();
         file.set_final_bytes(self.final_bytes);
         self.file = Some(file.clone());
@@ -93,9 +91,9 @@ impl Segment {
     }
 
     /// The file for direct writes. Opens it if necessary. `None`: they are not possible.
-    pub(crate) fn direct_file(&mut self, dir: &Path) -> Option<DirectFile> {
+    pub(super) fn direct_file(&mut self) -> Option<DirectFile> {
         if self.direct.is_none() {
-            let opened = DirectFile::open(&self.path(dir, FileKind::Log), OpenMode::ReadWrite);
+            let opened = DirectFile::open(&self.path(FileKind::Log), OpenMode::ReadWrite);
             self.direct = Some(opened.ok());
         }
         self.direct.clone().flatten().filter(DirectFile::is_direct)
@@ -108,7 +106,7 @@ impl Segment {
     }
 
     /// See [`File::set_final_bytes`].
-    pub(crate) fn set_final_bytes(&mut self, bytes: u64) {
+    pub(super) fn set_final_bytes(&mut self, bytes: u64) {
         self.final_bytes = bytes;
         if let Some(file) = &self.file {
             file.set_final_bytes(bytes);
@@ -124,12 +122,12 @@ impl Segment {
         self.file.is_some() || self.offset_index.is_some()
     }
 
-    pub(crate) fn last_used(&self) -> Instant {
+    pub(super) fn last_used(&self) -> Instant {
         self.last_used
     }
 
     /// Called when the segment is closed. From now on, the file ends with the last batch.
-    pub(crate) fn end_direct_writes(&mut self) {
+    pub(super) fn end_direct_writes(&mut self) {
         self.direct = None;
         self.set_final_bytes(u64::MAX);
     }
@@ -144,7 +142,7 @@ impl Segment {
     }
 
     /// A repair has changed the batches in the file, and may have removed the indexes.
-    pub(crate) fn rewritten(&mut self, size_bytes: u64) {
+    pub(super) fn rewritten(&mut self, size_bytes: u64) {
         self.release();
         self.size_bytes = size_bytes;
         self.largest = None;
@@ -153,25 +151,23 @@ impl Segment {
     /// The first batch that ends at or after `from`, found through the offset index. For closed segments.
     pub(crate) fn find(
         &mut self,
-        dir: &Path,
         interval_bytes: u32,
         from: Offset,
         read_from: ReadFrom,
     ) -> Result<Option<BatchAt>, ScanError> {
-        let position = self.floor(dir, interval_bytes, from, read_from)?;
-        self.find_offset(dir, position, self.size_bytes, read_from, from)
+        let position = self.floor(interval_bytes, from, read_from)?;
+        self.find_offset(position, self.size_bytes, read_from, from)
     }
 
     /// [`Window::find_offset`] between `position`, which must be the start of a batch, and `end`.
     pub(crate) fn find_offset(
         &mut self,
-        dir: &Path,
         position: u64,
         end: u64,
         read_from: ReadFrom,
         from: Offset,
     ) -> Result<Option<BatchAt>, ScanError> {
-        let file = &self.file(dir)?;
+        let file = &self.file()?;
         Window::new(&Within { file, read_from }, end, SCAN_BYTES).find_offset(
             self.base_offset,
             position,
@@ -180,31 +176,23 @@ impl Segment {
     }
 
     /// The first `wanted` batch between `position`, which must be the start of a batch, and `end`.
-    pub(crate) fn find_from(
+    pub(super) fn find_from(
         &mut self,
-        dir: &Path,
         position: u64,
         end: u64,
         read_from: ReadFrom,
         wanted: impl FnMut(&BatchAt) -> bool,
     ) -> Result<Option<BatchAt>, ScanError> {
-        let file = &self.file(dir)?;
+        let file = &self.file()?;
         Window::new(&Within { file, read_from }, end, SCAN_BYTES).find(position, wanted)
     }
 
     /// The start of a batch at or before the one that holds `from`, from the index file.
-    fn floor(
-        &mut self,
-        dir: &Path,
-        interval_bytes: u32,
-        from: Offset,
-        read_from: ReadFrom,
-    ) -> Result<u64, ScanError> {
+    fn floor(&mut self, interval_bytes: u32, from: Offset, read_from: ReadFrom) -> Result<u64, ScanError> {
         let Some(relative_offset) = relative(self.base_offset, from) else {
             return Ok(0);
         };
         self.with_index(
-            dir,
             interval_bytes,
             read_from,
             |index| index.floor(relative_offset, read_from),
@@ -215,14 +203,12 @@ impl Segment {
     /// The start of a batch at or before `position`, from the index file.
     pub(crate) fn floor_by_position(
         &mut self,
-        dir: &Path,
         interval_bytes: u32,
         position: u64,
         read_from: ReadFrom,
     ) -> Result<u64, ScanError> {
         let position = u32::try_from(position).unwrap_or(u32::MAX);
         self.with_index(
-            dir,
             interval_bytes,
             read_from,
             |index| index.floor_by_position(position, read_from),
@@ -234,7 +220,6 @@ impl Segment {
     /// from the log, once.
     fn with_index(
         &mut self,
-        dir: &Path,
         interval_bytes: u32,
         read_from: ReadFrom,
         ask: impl Fn(&OffsetIndexFile) -> io::Result<Option<IndexEntry>>,
@@ -244,8 +229,8 @@ impl Segment {
             if let Some(index) = &self.unwritten_index {
                 return Ok(ask_unwritten(&index.offsets).map_or(0, |entry| entry.position.into()));
             }
-            let answer = self.open_index(dir).and_then(|index| ask(&index));
-            match answer.and_then(|entry| self.confirm(dir, entry, read_from)) {
+            let answer = self.open_index().and_then(|index| ask(&index));
+            match answer.and_then(|entry| self.confirm(entry, read_from)) {
                 Ok(position) => return Ok(position),
                 Err(error)
                     if attempt == 0
@@ -256,9 +241,9 @@ impl Segment {
                                 | io::ErrorKind::UnexpectedEof
                         ) =>
                 {
-                    let path = self.path(dir, FileKind::OffsetIndex);
+                    let path = self.path(FileKind::OffsetIndex);
                     tracing::warn!(index = %path.display(), %error, "rebuilding an index from the log");
-                    self.rebuild(dir, interval_bytes)?;
+                    self.rebuild(interval_bytes)?;
                 }
                 Err(error) => return Err(error.into()),
             }
@@ -266,28 +251,23 @@ impl Segment {
         Ok(0) // the rebuilt index is wrong again: a scan from the start is always correct
     }
 
-    fn open_index(&mut self, dir: &Path) -> io::Result<OffsetIndexFile> {
+    fn open_index(&mut self) -> io::Result<OffsetIndexFile> {
         self.last_used = reactor::now();
         if let Some(index) = &self.offset_index {
             return Ok(index.clone());
         }
-        let index = OffsetIndexFile::open(&self.path(dir, FileKind::OffsetIndex), self.size_bytes)?;
+        let index = OffsetIndexFile::open(&self.path(FileKind::OffsetIndex), self.size_bytes)?;
         self.offset_index = Some(index.clone());
         Ok(index)
     }
 
     /// The position in an entry of the offset index, if the log has this batch there.
-    pub(crate) fn confirm(
-        &mut self,
-        dir: &Path,
-        entry: Option<IndexEntry>,
-        read_from: ReadFrom,
-    ) -> io::Result<u64> {
+    pub(crate) fn confirm(&mut self, entry: Option<IndexEntry>, read_from: ReadFrom) -> io::Result<u64> {
         let Some(entry) = entry else {
             return Ok(0);
         };
         let position = u64::from(entry.position);
-        let file = &self.file(dir)?;
+        let file = &self.file()?;
         let batch = Window::new(&Within { file, read_from }, self.size_bytes, SCAN_BYTES).header(position);
         if let Err(ScanError::Io(error)) = batch {
             return Err(error);
@@ -306,13 +286,13 @@ impl Segment {
 
     /// Builds both indexes from the batches, and overwrites the index files. On a full disk it removes them and keeps
     /// the indexes in memory: reads and retention must continue.
-    pub(crate) fn rebuild(&mut self, dir: &Path, interval_bytes: u32) -> Result<SegmentIndex, ScanError> {
-        let file = self.file(dir)?;
+    pub(crate) fn rebuild(&mut self, interval_bytes: u32) -> Result<SegmentIndex, ScanError> {
+        let file = self.file()?;
         let mut index = scan_index(&file, self.base_offset, self.size_bytes, interval_bytes)?;
         index.finish();
-        match self.write_index(dir, &index) {
+        match self.write_index(&index) {
             Err(error) if is_disk_full(&error) => {
-                remove_indexes(dir, self.base_offset)?;
+                remove_indexes(&self.dir, self.base_offset)?;
                 self.unwritten_index = Some(Box::new(index.clone()));
             }
             written => written?,
@@ -321,23 +301,23 @@ impl Segment {
     }
 
     /// Writes the index files. Not synced, see [`write_whole`].
-    pub(crate) fn write_index(&mut self, dir: &Path, index: &SegmentIndex) -> io::Result<()> {
+    pub(super) fn write_index(&mut self, index: &SegmentIndex) -> io::Result<()> {
         self.largest = Some(index.largest());
         self.offset_index = None;
         self.unwritten_index = None;
         for (kind, bytes) in index.files() {
-            write_whole(&self.path(dir, kind), &bytes)?;
+            write_whole(&self.path(kind), &bytes)?;
         }
         Ok(())
     }
 
     /// The latest timestamp of a closed segment: the last entry of its time index.
-    pub(crate) fn largest(&mut self, dir: &Path, interval_bytes: u32) -> Result<LargestTimestamp, ScanError> {
+    pub(crate) fn largest(&mut self, interval_bytes: u32) -> Result<LargestTimestamp, ScanError> {
         if let Some(largest) = self.largest {
             return Ok(largest);
         }
-        let largest = match time_index::load_last(&self.path(dir, FileKind::TimeIndex)) {
-            Ok(Some(entry)) if self.confirms_largest(dir, interval_bytes, entry)? => LargestTimestamp {
+        let largest = match time_index::load_last(&self.path(FileKind::TimeIndex)) {
+            Ok(Some(entry)) if self.confirms_largest(interval_bytes, entry)? => LargestTimestamp {
                 timestamp: entry.timestamp,
                 offset: self.base_offset.saturating_add(entry.relative_offset.into()),
             },
@@ -346,11 +326,11 @@ impl Segment {
                 timestamp: Timestamp::NONE,
                 offset: self.base_offset,
             },
-            Ok(_) => self.rebuild(dir, interval_bytes)?.largest(),
+            Ok(_) => self.rebuild(interval_bytes)?.largest(),
             Err(error) => {
-                let path = self.path(dir, FileKind::TimeIndex);
+                let path = self.path(FileKind::TimeIndex);
                 tracing::warn!(index = %path.display(), %error, "rebuilding an index from the log");
-                self.rebuild(dir, interval_bytes)?.largest()
+                self.rebuild(interval_bytes)?.largest()
             }
         };
         self.largest = Some(largest);
@@ -358,14 +338,9 @@ impl Segment {
     }
 
     /// Whether the batch at the entry's offset also has the entry's timestamp.
-    pub(crate) fn confirms_time(
-        &mut self,
-        dir: &Path,
-        interval_bytes: u32,
-        entry: TimeEntry,
-    ) -> Result<bool, ScanError> {
+    pub(super) fn confirms_time(&mut self, interval_bytes: u32, entry: TimeEntry) -> Result<bool, ScanError> {
         let offset = self.base_offset.saturating_add(entry.relative_offset.into());
-        let found = self.find(dir, interval_bytes, offset, ReadFrom::Disk)?;
+        let found = self.find(interval_bytes, offset, ReadFrom::Disk)?;
         Ok(found.is_some_and(|batch| {
             batch.header.base_offset() <= offset && batch.header.max_timestamp() == entry.timestamp
         }))
@@ -373,18 +348,13 @@ impl Segment {
 
     /// Whether the batches confirm the last time index entry of a closed segment. The last batches must not
     /// be younger than the entry: an index that lost its end looks complete.
-    pub(crate) fn confirms_largest(
-        &mut self,
-        dir: &Path,
-        interval_bytes: u32,
-        entry: TimeEntry,
-    ) -> Result<bool, ScanError> {
-        if !self.confirms_time(dir, interval_bytes, entry)? {
+    fn confirms_largest(&mut self, interval_bytes: u32, entry: TimeEntry) -> Result<bool, ScanError> {
+        if !self.confirms_time(interval_bytes, entry)? {
             return Ok(false);
         }
-        let position = self.floor_by_position(dir, interval_bytes, u64::MAX, ReadFrom::Disk)?;
+        let position = self.floor_by_position(interval_bytes, u64::MAX, ReadFrom::Disk)?;
         let mut youngest = Timestamp::NONE;
-        self.find_from(dir, position, self.size_bytes, ReadFrom::Disk, |batch| {
+        self.find_from(position, self.size_bytes, ReadFrom::Disk, |batch| {
             youngest = youngest.max(batch.header.max_timestamp());
             false
         })?;

@@ -73,7 +73,7 @@ pub(crate) fn read_until(
     };
     // Without index files, this reads the headers from the start of the segment: still less than all of its bytes.
     let read = |kind| disk::read(&path(kind)).unwrap_or_default();
-    let mut offsets = OffsetIndex::parse_front(&read(FileKind::OffsetIndex), size_bytes);
+    let (mut offsets, _) = OffsetIndex::parse_front(&read(FileKind::OffsetIndex), size_bytes);
     let mut times = TimeIndex::parse_front(&read(FileKind::TimeIndex));
     offsets.truncate(point_relative);
     times.truncate(point_relative);
@@ -123,7 +123,7 @@ pub(crate) fn floor_position(
 ) -> u64 {
     let path = FileKind::OffsetIndex.path(dir, base_offset);
     let entry = || {
-        let index = OffsetIndex::parse_front(&disk::read(&path).ok()?, size_bytes);
+        let (index, _) = OffsetIndex::parse_front(&disk::read(&path).ok()?, size_bytes);
         let entry = index.floor(relative(base_offset, offset)?)?;
         let batch = Window::new(file, size_bytes, SCAN_BYTES)
             .header(entry.position.into())

@@ -6,7 +6,7 @@ use std::path::Path;
 use reactor::{File, OpenMode};
 
 use crate::format::offset_index::{ENTRY_BYTES, decode};
-use crate::format::{IndexDamage, IndexEntry, damaged};
+use crate::format::{IndexDamage, IndexEntry, damaged, entry_count};
 use crate::segment::read::read_from::{ReadFrom, Within};
 
 /// The index of a closed segment, searched in its file. So closed segments need no memory, and a consumer that reads in
@@ -22,16 +22,9 @@ impl OffsetIndexFile {
     /// Fails with `InvalidData` if the file cannot be an index.
     pub(crate) fn open(path: &Path, segment_bytes: u64) -> io::Result<OffsetIndexFile> {
         let file = File::open(path, OpenMode::Read)?;
-        let bytes = file.len()?;
-        if !bytes.is_multiple_of(ENTRY_BYTES as u64) {
-            return Err(damaged(IndexDamage::Length {
-                bytes,
-                entry_bytes: ENTRY_BYTES,
-            }));
-        }
         Ok(OffsetIndexFile {
+            entry_count: entry_count(file.len()?, ENTRY_BYTES).map_err(damaged)?,
             file,
-            entry_count: bytes / ENTRY_BYTES as u64,
             segment_bytes,
         })
     }

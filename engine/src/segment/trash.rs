@@ -2,7 +2,7 @@
 //! files by name (a backup, a tool) still finds them for a while. Our own readers hold the open file.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use super::errors::is_disk_full;
@@ -11,11 +11,11 @@ use crate::format::{FileKind, FileName, Suffix};
 
 /// Renames the files of a segment to `.deleted`, and returns the new paths. Ignores missing files. Unlinks a file at
 /// once if the directory has no space for its longer name.
-pub(crate) fn discard(dir: &Path, segment: &Segment) -> io::Result<Vec<PathBuf>> {
+pub(crate) fn discard(segment: &Segment) -> io::Result<Vec<PathBuf>> {
     let mut discarded = Vec::new();
     for kind in FileKind::OF_SEGMENT {
-        let path = segment.path(dir, kind);
-        let gone = deleted_path(dir, segment, kind);
+        let path = segment.path(kind);
+        let gone = deleted_path(segment, kind);
         match reactor::disk::rename(&path, &gone) {
             Ok(()) => discarded.push(gone),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
@@ -26,8 +26,8 @@ pub(crate) fn discard(dir: &Path, segment: &Segment) -> io::Result<Vec<PathBuf>>
     Ok(discarded)
 }
 
-pub(crate) fn deleted_path(dir: &Path, segment: &Segment, kind: FileKind) -> PathBuf {
-    FileName::new(segment.base_offset, kind, Suffix::Deleted).in_dir(dir)
+pub(crate) fn deleted_path(segment: &Segment, kind: FileKind) -> PathBuf {
+    FileName::new(segment.base_offset, kind, Suffix::Deleted).in_dir(&segment.dir)
 }
 
 /// Unlinks files after a delay. If the process stops before, the next start unlinks them.

@@ -19,8 +19,8 @@ use reactor::{File, disk};
 use crate::batch::crc::crc32c_append;
 use crate::batch::{BatchHeader, CRC_START, HEADER_BYTES};
 use crate::format::{
-    BULK_BYTES, BadRange, ByteSource, Damage, DamageAt, EpochCache, FileKind, OffsetIndex, Quarantine,
-    SCAN_BYTES, ScanError, Window, relative, walkable_size,
+    BULK_BYTES, BadRange, BatchAt, ByteSource, Damage, DamageAt, EpochCache, FileKind, OffsetIndex,
+    Quarantine, SCAN_BYTES, ScanError, Window, relative,
 };
 use types::{LeaderEpoch, Offset};
 
@@ -114,7 +114,7 @@ impl Verification {
         })
     }
 
-    fn pass(&mut self, good: Good) {
+    fn pass(&mut self, good: BatchAt) {
         self.batches += 1;
         let (base_offset, epoch) = (good.header.base_offset(), good.header.leader_epoch());
         let follows_damage = self
@@ -133,7 +133,7 @@ impl Verification {
         }
         self.quarantine
             .good_from(self.position, good.header.base_offset());
-        self.position = good.end;
+        self.position = good.end();
         self.next_offset = good.header.next_offset();
     }
 
@@ -159,33 +159,28 @@ impl Verification {
     }
 
     /// Checks the batch at `position`: header, place between its neighbours, CRC.
-    fn verify(&self, window: &mut Window<'_, OnceRead>, position: u64) -> Result<Good, DamageAt> {
+    fn verify(&self, window: &mut Window<'_, OnceRead>, position: u64) -> Result<BatchAt, DamageAt> {
         let at = |damage| DamageAt { position, damage };
         let unreadable = |error: io::Error| at(Damage::Unreadable { kind: error.kind() });
-        let remaining = self.size_bytes.saturating_sub(position);
-        let bytes = window.bytes(position, HEADER_BYTES).map_err(unreadable)?;
-        let Some(header) = BatchHeader::peek(bytes).copied() else {
-            return Err(at(Damage::Torn {
-                expected: HEADER_BYTES as u64,
-                found: remaining,
-            }));
-        };
-        let size_bytes = walkable_size(&header, remaining).map_err(at)?;
-        self.check_place(&header).map_err(at)?;
-        let end = position + size_bytes;
-        let mut from = position + CRC_START as u64;
-        let mut crc = 0;
-        while from < end {
-            let wanted = usize::try_from(end - from).unwrap_or(usize::MAX);
-            let bytes = window.bytes(from, wanted).map_err(unreadable)?;
-            if bytes.is_empty() {
+        let batch = match window.header(position) {
+            Ok(Some(batch)) => batch,
+            Ok(None) => {
                 return Err(at(Damage::Torn {
-                    expected: size_bytes,
-                    found: from - position,
+                    expected: HEADER_BYTES as u64,
+                    found: 0,
                 }));
             }
-            crc = crc32c_append(crc, bytes);
-            from += bytes.len() as u64;
+            Err(ScanError::Damaged(damage)) => return Err(damage),
+            Err(ScanError::Io(error)) => return Err(unreadable(error)),
+        };
+        let (header, end, mut crc) = (batch.header, batch.end(), 0);
+        self.check_place(&header).map_err(at)?;
+        let read = window.each_piece(position + CRC_START as u64..end, |bytes| {
+            crc = crc32c_append(crc, bytes)
+        });
+        let (expected, found) = (batch.size_bytes, read.map_err(unreadable)? - position);
+        if found < expected {
+            return Err(at(Damage::Torn { expected, found }));
         }
         if crc != header.crc() {
             return Err(at(Damage::Crc {
@@ -203,7 +198,7 @@ impl Verification {
                 found: next.header.base_offset(),
             }));
         }
-        Ok(Good { header, end })
+        Ok(batch)
     }
 
     /// Checks base offset and length, which lie outside the CRC: they must fit between the neighbours.
@@ -274,12 +269,6 @@ impl Verification {
         }
         (position == goal).then_some(next)
     }
-}
-
-/// A valid batch.
-struct Good {
-    header: BatchHeader,
-    end: u64,
 }
 
 pub(crate) fn save_quarantine(path: &Path, quarantine: &Quarantine) -> io::Result<()> {

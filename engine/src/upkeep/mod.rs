@@ -1,6 +1,7 @@
 //! Background work on a [`Log`](crate::log::Log): retention, compaction, scrubbing and tiered storage. The shard decides when each runs.
 
 mod compaction;
+mod expiry;
 mod pace;
 mod retention;
 mod scrub;
@@ -12,4 +13,4 @@ pub use scrub::lost_markers::LostMarkers;
 pub use scrub::patch::{Patch, PatchProgress};
 pub use scrub::{ScrubRules, Scrubbed};
 pub use tier::batches::UploadBatches;
-pub use tier::upload::{LocalSegment, UploadSource};
+pub use tier::upload::UploadSource;

@@ -6,7 +6,6 @@ use reactor::Instant;
 
 /// Longest wait for one slice, for rates near zero.
 const WAIT_MAX: Duration = Duration::from_secs(3600);
-
 /// Size of a slice of background work: small enough that other tasks of the thread get their turn, large enough to be
 /// worth one.
 const SLICE_MIN_BYTES: u64 = 64 << 10;
@@ -38,7 +37,7 @@ impl Pace {
     }
 
     /// Waits until the limit allows `bytes` more. Unused time does not add up.
-    pub(crate) async fn spend(&mut self, bytes: u64) {
+    pub(super) async fn spend(&mut self, bytes: u64) {
         if !self.is_limited() {
             return;
         }
@@ -48,7 +47,7 @@ impl Pace {
         reactor::sleep(self.used_until.saturating_since(now)).await;
     }
 
-    pub(crate) fn is_limited(&self) -> bool {
+    pub(super) fn is_limited(&self) -> bool {
         self.bytes_per_second.is_finite() && self.bytes_per_second > 0.0
     }
 }

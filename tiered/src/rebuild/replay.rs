@@ -10,8 +10,7 @@ use bytes::Bytes;
 use engine::batch::{Batch, BatchBuilder, ControlRecordType, EndTransactionMarker, MAX_DECOMPRESSED_BYTES};
 use engine::format::AbortedTransaction;
 use engine::format::epoch_cache::EpochEntry;
-use engine::log::Appended;
-use engine::producers::{ProducerStates, producer_snapshot};
+use engine::producers::{ProducerBatch, ProducerStates, producer_snapshot};
 use types::{LeaderEpoch, LeanCollect, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 use super::Damage;
@@ -297,7 +296,7 @@ impl<'a> Replay<'a> {
             }
             None => {}
         }
-        self.producers.record(&Appended {
+        self.producers.record(&ProducerBatch {
             producer,
             base_offset: start_offset,
             last_offset,

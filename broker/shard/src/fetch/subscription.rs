@@ -22,7 +22,7 @@ pub const PARTITION_BYTES: usize = size_of::<Option<Entry>>() + 96;
 const TOPIC_BYTES: usize = 192;
 
 /// A current partition is read again now and then, so that its log stays open and its cache knows the consumer
-/// (`engine::log::readers`). The first such read also lets the cache drop the records that the consumer got last.
+/// (`engine::cache::readers`). The first such read also lets the cache drop the records that the consumer got last.
 const REFRESH_MIN: Duration = Duration::from_millis(500);
 pub const REFRESH_MAX: Duration = Duration::from_secs(60);
 /// The interval is this multiple of the time for which the consumer has had the partition. The cache allows ten.

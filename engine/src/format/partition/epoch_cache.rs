@@ -157,6 +157,12 @@ impl EpochCache {
         }
         Ok(cache)
     }
+
+    /// The offset at which `epoch` or the next later one begins. Without any, `log_end`.
+    pub(crate) fn start_of(&self, epoch: LeaderEpoch, log_end: Offset) -> Offset {
+        let first = self.entries.iter().find(|entry| entry.epoch >= epoch);
+        first.map_or(log_end, |entry| entry.start_offset)
+    }
 }
 
 /// Size up to which a log needs no epoch checkpoint: a start reads all its headers in less than a ms. One more file for

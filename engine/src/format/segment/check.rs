@@ -6,9 +6,9 @@ use super::damage::{Damage, DamageAt};
 use super::offset_index::{OffsetIndex, relative};
 use super::segment_index::SegmentIndex;
 use super::time_index::TimeIndex;
-use super::window::{BULK_BYTES, BatchAt, ByteSource, ScanError, Window, walkable_size};
+use super::window::{BULK_BYTES, ByteSource, ScanError, Window};
 use crate::batch::crc::crc32c_append;
-use crate::batch::{BatchHeader, CRC_START, HEADER_BYTES};
+use crate::batch::{BatchHeader, CRC_START};
 use crate::format::partition::epoch_cache::EpochEntry;
 use crate::planted::{self, Bug};
 use types::{LeaderEpoch, Offset};
@@ -83,7 +83,7 @@ pub(crate) fn check_source_from<S: ByteSource + ?Sized>(
     check.index = index;
     let mut position = position;
     loop {
-        match check.next(&mut window, position, size_bytes) {
+        match check.next(&mut window, position) {
             Ok(Some(end)) => position = end,
             Ok(None) => return Ok(check.finish(position, None)),
             Err(ScanError::Damaged(damage)) => return Ok(check.finish(position, Some(damage))),
@@ -126,22 +126,18 @@ impl Check {
         &mut self,
         window: &mut Window<'_, S>,
         position: u64,
-        size_bytes: u64,
     ) -> Result<Option<u64>, ScanError> {
-        let remaining = size_bytes.saturating_sub(position);
-        if remaining == 0 {
+        let Some(batch) = window.header(position)? else {
             return Ok(None);
-        }
-        let at = |damage| DamageAt { position, damage };
-        let Some(header) = BatchHeader::peek(window.bytes(position, HEADER_BYTES)?).copied() else {
-            return Err(at(Damage::Torn {
-                expected: HEADER_BYTES as u64,
-                found: remaining,
-            })
-            .into());
         };
-        let batch_bytes = self.check_header(&header, remaining).map_err(at)?;
-        let computed = crc(window, position + CRC_START as u64, position + batch_bytes)?;
+        let (header, at) = (batch.header, |damage| DamageAt { position, damage });
+        self.check_header(&header).map_err(at)?;
+        let (covered, mut computed) = (position + CRC_START as u64..batch.end(), 0);
+        if window.each_piece(covered.clone(), |bytes| computed = crc32c_append(computed, bytes))?
+            < covered.end
+        {
+            return Err(ScanError::Io(std::io::ErrorKind::UnexpectedEof.into()));
+        }
         if computed != header.crc() && !planted::is(Bug::CrcSkippedInRecovery) {
             return Err(at(Damage::Crc {
                 stored: header.crc(),
@@ -149,11 +145,7 @@ impl Check {
             })
             .into());
         }
-        let batch = BatchAt {
-            position,
-            size_bytes: batch_bytes,
-            header,
-        };
+
         self.index.push_batch(self.start.index_interval_bytes, &batch);
         self.behind_gap = (header.base_offset() > self.next_offset).then_some(position);
         self.first_gap = self.first_gap.or(self.behind_gap.map(|_| self.next_offset));
@@ -171,8 +163,7 @@ impl Check {
         Ok(Some(batch.end()))
     }
 
-    fn check_header(&self, header: &BatchHeader, remaining: u64) -> Result<u64, Damage> {
-        let size_bytes = walkable_size(header, remaining)?;
+    fn check_header(&self, header: &BatchHeader) -> Result<(), Damage> {
         let last_offset_delta = header.last_offset_delta();
         if last_offset_delta < 0 {
             return Err(Damage::OffsetDelta {
@@ -208,7 +199,7 @@ impl Check {
                 found: leader_epoch,
             });
         }
-        Ok(size_bytes)
+        Ok(())
     }
 
     /// The epoch before the latest one that the check has seen.
@@ -238,21 +229,6 @@ impl Check {
             index: self.index,
         }
     }
-}
-
-/// CRC of a range, read in pieces: a corrupt batch that claims 1 GiB must not allocate 1 GiB.
-fn crc<S: ByteSource + ?Sized>(window: &mut Window<'_, S>, from: u64, to: u64) -> std::io::Result<u32> {
-    let mut position = from;
-    let mut crc = 0;
-    while position < to {
-        let bytes = window.bytes(position, usize::try_from(to - position).unwrap_or(usize::MAX))?;
-        if bytes.is_empty() {
-            return Err(std::io::ErrorKind::UnexpectedEof.into());
-        }
-        crc = crc32c_append(crc, bytes);
-        position += bytes.len() as u64;
-    }
-    Ok(crc)
 }
 
 #[cfg(test)]

@@ -43,41 +43,17 @@ pub struct OffsetIndex {
 impl OffsetIndex {
     /// Parses and checks a whole index, for a segment of `segment_bytes`.
     pub fn parse(bytes: &[u8], segment_bytes: u64) -> Result<OffsetIndex, IndexDamage> {
-        if !bytes.len().is_multiple_of(ENTRY_BYTES) {
-            return Err(IndexDamage::Length {
-                bytes: bytes.len() as u64,
-                entry_bytes: ENTRY_BYTES,
-            });
-        }
-        let mut entries: Vec<IndexEntry> = Vec::with_capacity(bytes.len() / ENTRY_BYTES);
-        for (index, entry) in bytes.chunks_exact(ENTRY_BYTES).enumerate() {
-            let entry = decode(entry).ok_or(IndexDamage::Range { index })?;
-            if u64::from(entry.position) >= segment_bytes {
-                return Err(IndexDamage::Range { index });
-            }
-            if let Some(last) = entries.last()
-                && (entry.relative_offset <= last.relative_offset || entry.position <= last.position)
-            {
-                return Err(IndexDamage::Order { index });
-            }
-            entries.push(entry);
-        }
-        Ok(OffsetIndex { entries })
+        let (index, result) = OffsetIndex::parse_front(bytes, segment_bytes);
+        result.map(|()| index)
     }
 
-    /// Parses a file that may be torn, or longer than its entries. Stops at the first invalid entry.
-    pub(crate) fn parse_front(bytes: &[u8], segment_bytes: u64) -> OffsetIndex {
-        let mut index = OffsetIndex::default();
-        for entry in bytes.chunks_exact(ENTRY_BYTES).map_while(decode) {
-            let is_behind = index.last().is_none_or(|last| {
-                entry.relative_offset > last.relative_offset && entry.position > last.position
-            });
-            if !is_behind || u64::from(entry.position) >= segment_bytes {
-                break;
-            }
-            index.entries.push(entry);
-        }
-        index
+    /// Parses a file that may be torn, or longer than its entries. Stops at the first invalid entry, and returns its damage.
+    pub(crate) fn parse_front(bytes: &[u8], segment_bytes: u64) -> (OffsetIndex, Result<(), IndexDamage>) {
+        let within = |bytes: &[u8]| decode(bytes).filter(|entry| u64::from(entry.position) < segment_bytes);
+        let (entries, result) = parse_entries(bytes, ENTRY_BYTES, within, |entry, last| {
+            entry.relative_offset > last.relative_offset && entry.position > last.position
+        });
+        (OffsetIndex { entries }, result)
     }
 
     /// The file's content.
@@ -169,6 +145,36 @@ pub(crate) fn relative(base_offset: Offset, offset: Offset) -> Option<u32> {
     i32::try_from(delta)
         .ok()
         .and_then(|delta| u32::try_from(delta).ok())
+}
+
+/// Decodes the entries at the front of an index file, as long as each follows the one before it. Also returns why they end early.
+pub(super) fn parse_entries<E>(
+    bytes: &[u8],
+    entry_bytes: usize,
+    decode: impl Fn(&[u8]) -> Option<E>,
+    follows: impl Fn(&E, &E) -> bool,
+) -> (Vec<E>, Result<(), IndexDamage>) {
+    let (mut entries, mut result) = (Vec::with_capacity(bytes.len() / entry_bytes), Ok(()));
+    for (index, entry) in bytes.chunks_exact(entry_bytes).map(decode).enumerate() {
+        result = match entry {
+            Some(entry) if entries.last().is_none_or(|last| follows(&entry, last)) => {
+                entries.push(entry);
+                continue;
+            }
+            Some(_) => Err(IndexDamage::Order { index }),
+            None => Err(IndexDamage::Range { index }),
+        };
+        break;
+    }
+    (entries, entry_count(bytes.len() as u64, entry_bytes).and(result))
+}
+
+/// The number of entries in an index file of `bytes`.
+pub(crate) fn entry_count(bytes: u64, entry_bytes: usize) -> Result<u64, IndexDamage> {
+    match bytes.is_multiple_of(entry_bytes as u64) {
+        true => Ok(bytes / entry_bytes as u64),
+        false => Err(IndexDamage::Length { bytes, entry_bytes }),
+    }
 }
 
 #[cfg(test)]

@@ -24,7 +24,6 @@ use types::Offset;
 const MAGIC: &[u8; 8] = b"RNGLOGQ1";
 const VERSION: u32 = 1;
 const CRC_START: usize = 12;
-
 /// Largest number of ranges in one segment. After that, the last range grows to include all later damage.
 pub const RANGES_MAX: usize = 1024;
 

@@ -13,7 +13,7 @@ use std::path::Path;
 
 use reactor::{File, OpenMode};
 
-use super::offset_index::{IndexDamage, damaged};
+use super::offset_index::{IndexDamage, damaged, entry_count, parse_entries};
 use types::Timestamp;
 
 /// Size of an entry.
@@ -34,39 +34,15 @@ pub struct TimeIndex {
 impl TimeIndex {
     /// Parses and checks a whole index.
     pub fn parse(bytes: &[u8]) -> Result<TimeIndex, IndexDamage> {
-        if !bytes.len().is_multiple_of(ENTRY_BYTES) {
-            return Err(IndexDamage::Length {
-                bytes: bytes.len() as u64,
-                entry_bytes: ENTRY_BYTES,
-            });
-        }
-        let mut entries: Vec<TimeEntry> = Vec::with_capacity(bytes.len() / ENTRY_BYTES);
-        for (index, entry) in bytes.chunks_exact(ENTRY_BYTES).enumerate() {
-            let entry = decode(entry).ok_or(IndexDamage::Range { index })?;
-            if let Some(last) = entries.last()
-                && (entry.timestamp <= last.timestamp || entry.relative_offset < last.relative_offset)
-            {
-                return Err(IndexDamage::Order { index });
-            }
-            entries.push(entry);
-        }
-        Ok(TimeIndex { entries })
+        let (entries, result) = parse_entries(bytes, ENTRY_BYTES, decode, follows);
+        result.map(|()| TimeIndex { entries })
     }
 
-    /// Parses the valid entries at the front of a file that may be torn, or longer than its content. Stops at the first
-    /// invalid entry.
+    /// Parses a file that may be torn, or longer than its entries. Stops at the first invalid entry.
     pub(crate) fn parse_front(bytes: &[u8]) -> TimeIndex {
-        let mut index = TimeIndex::default();
-        for entry in bytes.chunks_exact(ENTRY_BYTES).map_while(decode) {
-            let is_behind = index.last().map_or(entry.timestamp > Timestamp::NONE, |last| {
-                entry.timestamp > last.timestamp && entry.relative_offset >= last.relative_offset
-            });
-            if !is_behind {
-                break;
-            }
-            index.entries.push(entry);
-        }
-        index
+        let with_time = |bytes: &[u8]| decode(bytes).filter(|entry| entry.timestamp > Timestamp::NONE);
+        let (entries, _) = parse_entries(bytes, ENTRY_BYTES, with_time, follows);
+        TimeIndex { entries }
     }
 
     /// The file's content.
@@ -144,23 +120,20 @@ pub(crate) fn load(path: &Path) -> io::Result<TimeIndex> {
 /// Reads the last entry of a closed segment, which has its latest timestamp. `None` for an empty index.
 pub(crate) fn load_last(path: &Path) -> io::Result<Option<TimeEntry>> {
     let file = File::open(path, OpenMode::Read)?;
-    let bytes = file.len()?;
-    if !bytes.is_multiple_of(ENTRY_BYTES as u64) {
-        return Err(damaged(IndexDamage::Length {
-            bytes,
-            entry_bytes: ENTRY_BYTES,
-        }));
-    }
-    let Some(position) = bytes.checked_sub(ENTRY_BYTES as u64) else {
+    let count = entry_count(file.len()?, ENTRY_BYTES).map_err(damaged)?;
+    let Some(index) = (count as usize).checked_sub(1) else {
         return Ok(None);
     };
     let mut entry = [0; ENTRY_BYTES];
-    file.read_exact_at(&mut entry, position)?;
-    let index = (position / ENTRY_BYTES as u64) as usize;
+    file.read_exact_at(&mut entry, (index * ENTRY_BYTES) as u64)?;
     decode(&entry)
         .filter(|entry| entry.timestamp.is_some())
         .map(Some)
         .ok_or_else(|| damaged(IndexDamage::Range { index }))
+}
+
+fn follows(entry: &TimeEntry, last: &TimeEntry) -> bool {
+    entry.timestamp > last.timestamp && entry.relative_offset >= last.relative_offset
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@
 //! An entry is written just before its marker is appended, and is synced with the marker. After the recovery point, a
 //! crash may tear or lose entries, or leave entries whose markers are gone. The next start corrects the entries while
 //! it rebuilds the producer state. Before the recovery point, the file is as durable as the log. It is removed after
-//! the segment's log, never before. `super::transaction_checksums` finds damage in it.
+//! the segment's log, never before. `producers::transaction_checksums` finds damage in it.
 
 use std::io;
 use std::path::Path;
@@ -28,7 +28,6 @@ use types::{Offset, ProducerId};
 /// Size of an entry.
 pub const ENTRY_BYTES: usize = 34;
 const VERSION: i16 = 0;
-
 /// Limit for a marker, which has 4 bytes of key and 6 of value in one record.
 const MARKER_BYTES_MAX: usize = 4096;
 

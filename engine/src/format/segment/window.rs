@@ -37,7 +37,6 @@ impl ByteSource for File {
 
 /// Enough for the headers of a few small batches. A scan of large batches wastes little.
 pub(crate) const SCAN_BYTES: usize = 4096;
-
 /// For reading whole segments: one system call per MiB.
 pub(crate) const BULK_BYTES: usize = 1 << 20;
 
@@ -168,6 +167,28 @@ impl<'s, S: ByteSource + ?Sized> Window<'s, S> {
             batch.header.last_offset() >= from
         })?;
         fallen.map_or(Ok(batch), |damage| Err(damage.into()))
+    }
+
+    /// Passes the bytes at these positions to `visit`, in pieces: a corrupt batch that claims 1 GiB must not allocate 1 GiB. Returns the
+    /// position after the last byte, which is lower if the source ends early.
+    pub(crate) fn each_piece(
+        &mut self,
+        positions: Range<u64>,
+        mut visit: impl FnMut(&[u8]),
+    ) -> io::Result<u64> {
+        let mut position = positions.start;
+        while position < positions.end {
+            let bytes = self.bytes(
+                position,
+                usize::try_from(positions.end - position).unwrap_or(usize::MAX),
+            )?;
+            if bytes.is_empty() {
+                break;
+            }
+            visit(bytes);
+            position += bytes.len() as u64;
+        }
+        Ok(position)
     }
 }
 

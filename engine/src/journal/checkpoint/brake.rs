@@ -11,10 +11,8 @@ use reactor::Instant;
 
 /// The brake remembers the time of one frame in so many bytes.
 const MARK_BYTES: u64 = 1 << 20;
-
 /// The longest pause. The writer looks for other room, as it must on a full disk, only once a frame does not fit. A guess.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
-
 /// Older measurements of the segments' throughput count half after this time of braking.
 const MEASURED_MAX: Duration = Duration::from_secs(30);
 

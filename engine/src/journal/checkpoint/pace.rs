@@ -13,10 +13,8 @@ use crate::journal::ring::frames::Frames;
 
 /// Logs whose files are handed to the disk at once before a `syncfs`, unless more are due.
 pub(super) const LOGS_PER_PORTION: u64 = 16;
-
 /// Bounds the time for which a portion occupies a shard.
 const LOGS_PER_PORTION_MAX: usize = 128;
-
 /// Many shards on a fast disk write `checkpoint_bytes` in less time. Each log would be synced more often the more shards there are.
 const INTERVAL_MIN: Duration = Duration::from_millis(500);
 

@@ -20,10 +20,8 @@ use crate::thresholds::{self, Guarded};
 
 /// Logs handled in a row before other tasks get a turn; about 10 us each.
 const LOGS_PER_TURN: usize = 16;
-
 /// Logs that sync themselves at the same time, but at least one for each shard. Their flushes are shared. A guess.
 const SYNCED_AT_ONCE: usize = 4;
-
 /// A sync that takes longer probably waits for room. The checkpoint must go on, because other logs may free some.
 const SYNC_WAIT_MAX: Duration = Duration::from_secs(1);
 

@@ -1,4 +1,12 @@
-//! Saves the records of a shard's offline logs: in each checkpoint, and after the journal has failed.
+//! Rescues the records of a stranded log: one that went offline although its disk works. Otherwise, acknowledged records could be lost:
+//!
+//! - The journal has records that the segment lacks. The log goes offline, because a file beside the segment cannot be opened. The log is
+//!   dropped, and the journal reuses its files.
+//! - The journal's own disk fails for good, and takes all logs offline. The process ends, and only its memory had their last records.
+//!
+//! So the log keeps the records until they are on its disk: in the segment or, if its file takes no writes, in a separate file
+//! (`files::aside`). The journal waits for neither: one log that cannot be written must not block the others. A rescue
+//! acknowledges nothing and leaves the recovery point alone, so the next opening checks what it has written.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -104,7 +112,6 @@ impl Rescue {
 }
 
 /// Writes the records of all these logs to the disk. An error is a failure of the disk and affects all of them. Blocks;
-
 /// for helper threads.
 fn rescue_all(rescues: &mut [Rescue], file_system: &FileSystem) -> io::Result<()> {
     rescues.iter().try_for_each(Rescue::sync)?;

@@ -15,10 +15,8 @@ use crate::segment::{Flush, FlushError, sync};
 use crate::thresholds;
 
 const LOGS_PER_PORTION_SIMULATED: u64 = 2;
-
 /// The pause after a checkpoint that has left the ring full, for example because a log was running its own sync.
 const AGAIN_WHILE_FULL: Duration = Duration::from_millis(200);
-
 /// How long a checkpoint waits for the journal's disk to note its progress. If that disk hangs, the next checkpoints must still bring
 /// the acknowledged records to the segments. A guess.
 const PROGRESS_WAIT_MAX: Duration = Duration::from_secs(1);

@@ -16,10 +16,8 @@ use crate::segment::{Flush, FlushError, SlowSyncs};
 
 /// Logs that are handed in wait this long for those of other shards. Their own syncs wait meanwhile, and another shard may be blocked.
 const GATHER_MAX: Duration = Duration::from_millis(100);
-
 /// A shard reports this often that it works on its part.
 pub(super) const ALIVE_EVERY: Duration = Duration::from_millis(500);
-
 /// A shard that has not reported for so long counts as blocked. A saturated disk blocks one for shorter times, and the others would then
 /// wait much longer for their segments than for the brake.
 const BLOCKED_AFTER: Duration = Duration::from_secs(3);

@@ -30,13 +30,10 @@ use crate::journal::ring::group::Group;
 use types::{PartitionId, TopicIdPartition};
 
 const DIR_PREFIX: &str = "aside-";
-
 /// Number of the only file in the directory.
 const FILE_NUMBER: u32 = 1;
-
 /// Temporary name. Replay ignores it, because it is not the name of a journal file.
 const HALF_FILE: &str = "half";
-
 /// Size at which a frame is closed. A reader holds one frame in memory.
 const FRAME_BYTES: usize = 1 << 20;
 

@@ -48,10 +48,8 @@ use types::{Offset, PartitionId, TopicIdPartition};
 
 /// The version that is written, and the newest that can be read.
 pub const VERSION: u32 = 1;
-
 /// A release that does not know links must refuse them.
 const LINK_VERSION: u32 = 2;
-
 /// Alignment of writes to a journal file, in position and length. O_DIRECT requires it on the disks in use.
 pub const BLOCK_BYTES: usize = 4096;
 pub const FRAME_HEADER_BYTES: usize = 48;
@@ -61,10 +59,8 @@ pub const TRAILER_BYTES: usize = 12;
 const FILE_SUFFIX: &str = ".journal";
 const FILE_MAGIC: [u8; 8] = *b"RNGLOGJ1";
 const FRAME_MAGIC: [u8; 4] = *b"RJF1";
-
 /// Bytes that the checksum of the file header covers. The rest of the block is zeros.
 const FILE_CRC: std::ops::Range<usize> = 12..64;
-
 /// First byte that the checksum of a frame covers.
 const FRAME_CRC_START: usize = 8;
 const ENTRY_ALIGNMENT: usize = 8;
@@ -426,7 +422,7 @@ pub enum EntryKind {
     /// Voids the partition's earlier entries, because the log was truncated. Synced segments have all
     /// remaining records, up to the offset.
     Reset,
-    /// Vouches for a direct write to a reused segment, up to the offset. See `log::reuse`.
+    /// Vouches for a direct write to a reused segment, up to the offset. See `segment::reuse`.
     Receipt,
 }
 

@@ -31,17 +31,13 @@ use ring_file::RingFile;
 
 /// Directory of all journals, in each log directory.
 pub const JOURNAL_DIR: &str = "ringlog-journal";
-
 /// Extension of a journal's files.
 pub const FILE_EXTENSION: &str = "journal";
 const SHARD_PREFIX: &str = "shard-";
-
 /// Size of the writes that fill the first file with zeros.
 const ZERO_BYTES: u64 = 1 << 20;
-
 /// The first producer waits for the first file, so that one is small. It must have room for the largest frame.
 const FIRST_FILE_BYTES_MAX: u64 = 4 << 20;
-
 /// The ring does not grow before this part of the current file is used.
 const USED_PART_MIN: u64 = 16;
 

@@ -103,7 +103,7 @@ impl DiskLoad {
     }
 
     /// A frame is durable. Its first entry came at `opened`.
-    pub(crate) fn note_frame(&self, bytes: u64, opened: Instant) {
+    pub(super) fn note_frame(&self, bytes: u64, opened: Instant) {
         self.note_commit(CommitKind::Frame, bytes, opened, now());
     }
 
@@ -124,7 +124,7 @@ impl DiskLoad {
     }
 
     /// Sets the bytes of entries that are not durable yet.
-    pub(crate) fn set_journal_bytes(&self, bytes: u64) {
+    pub(super) fn set_journal_bytes(&self, bytes: u64) {
         self.journal_bytes.store(bytes, Relaxed);
     }
 
@@ -137,16 +137,16 @@ impl DiskLoad {
     }
 
     /// Replaces one shard's part of the count.
-    pub(crate) fn replace_active_logs(&self, before: usize, after: usize) {
+    pub(super) fn replace_active_logs(&self, before: usize, after: usize) {
         self.active_logs.fetch_add(after.wrapping_sub(before), Relaxed);
     }
 
     /// Replaces one shard's part of the count.
-    pub(crate) fn replace_dirty_logs(&self, before: usize, after: usize) {
+    pub(super) fn replace_dirty_logs(&self, before: usize, after: usize) {
         self.dirty_logs.fetch_add(after.wrapping_sub(before), Relaxed);
     }
 
-    pub(crate) fn dirty_logs(&self) -> usize {
+    pub(super) fn dirty_logs(&self) -> usize {
         self.dirty_logs.load(Relaxed)
     }
 

@@ -10,7 +10,6 @@ use reactor::Instant;
 /// More than the number of replicas, each of which is the slowest in turn.
 const FACTOR: u32 = 6;
 const REMEMBERED_MAX: Duration = Duration::from_secs(2);
-
 /// A longer time between two commits is a pause of the disk or of the producers, and no overload.
 const COMMIT_GAP_MAX: Duration = Duration::from_millis(5);
 

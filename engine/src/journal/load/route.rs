@@ -7,7 +7,6 @@ use crate::journal::config::JournalConfig;
 
 /// With more active logs, large batches bypass even a journal that keeps up: a new topic would write most bytes twice. A guess.
 const FEW_LOGS_MAX: usize = 16;
-
 /// A log is light if the average log has this many times its bytes waiting.
 const LIGHT_PART: u64 = 4;
 
@@ -25,17 +24,17 @@ pub(crate) enum Route {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Load {
     /// Logs that were written recently.
-    pub(crate) active_logs: usize,
+    pub(super) active_logs: usize,
     /// Bytes of batches that wait for the journal, or for a write to their segment.
     pub(crate) waiting_bytes: u64,
     /// Consumers wait for the disk.
     pub(crate) reads_wait: bool,
     /// With more active logs, producers would wait too long for a write to each segment.
-    pub(crate) logs_beside_reads_max: usize,
+    pub(super) logs_beside_reads_max: usize,
     /// The journal has its own disk.
-    pub(crate) is_journal_apart: bool,
+    pub(super) is_journal_apart: bool,
     /// A trial has shown that the journal serves smaller batches better, or is about to: see [`super::route_trial`].
-    pub(crate) journal_below_bytes: u64,
+    pub(super) journal_below_bytes: u64,
     /// See [`super::overload`].
     pub(crate) was_overloaded: bool,
 }

@@ -11,23 +11,17 @@ use reactor::disk::OPERATION_BYTES;
 
 /// The shortest time over which a throughput is measured.
 const PERIOD: Duration = Duration::from_millis(250);
-
 /// The best of so many periods in a row counts for the segments, so that a pause of the disk decides nothing.
 const SEGMENT_PERIODS: u32 = 3;
-
 /// Producers wait for the segments if so many operations are in flight on average. A larger write counts as several.
 const OPERATIONS_MIN: f64 = 8.0;
-
 /// The journal must be this much better in its first period, because the second write of its bytes comes later.
 const FIRST_GAIN_MIN: f64 = 1.5;
-
 /// The segments are measured again after this time. It is four times as long after each further win of the journal.
 const FIRST_TERM: Duration = Duration::from_secs(2);
 const TERM_MAX: Duration = Duration::from_secs(128);
-
 /// A trial that begins this soon after a term probably has the same load.
 const SAME_LOAD: Duration = Duration::from_secs(5);
-
 /// A lost trial delays producers for a moment. It is repeated after this time, or once the segments have become much slower.
 const RETRY_AFTER: Duration = Duration::from_secs(600);
 const RETRY_BELOW: f64 = 0.6;

@@ -12,16 +12,12 @@ use crate::segment::TimedWrite;
 /// The file system commits its own journal once for all syncs that run together, so fewer writers cost more operations. Also, a
 /// saturated disk needs a queue to stay busy while shards do other work.
 const LIMIT_MIN: usize = 20;
-
 /// A block device takes about as many requests before their submission blocks.
 const LIMIT_MAX: usize = 1024;
-
 /// Writes that move the limit by one. It then changes by a quarter in one round trip.
 const WRITES_PER_STEP: usize = 4;
-
 /// A shorter delay harms no client, and a busy shard notices the end of a write that much later.
 const DELAY_MIN: Duration = Duration::from_millis(1);
-
 /// So few writes do not delay each other.
 const ALONE_MAX: usize = 2;
 

@@ -15,7 +15,6 @@ use crate::segment::TimedWrite;
 
 /// A slot that is held for so long may belong to a blocked shard. Each other shard may then use its equal share of the limit.
 pub(super) const STALLED_AFTER: Duration = Duration::from_millis(250);
-
 /// A larger write may be slow because of its bytes.
 const TIMED_BYTES_MAX: u64 = 64 << 10;
 const SYNCS_IN_MEAN: u32 = 128;

@@ -38,11 +38,9 @@ pub(super) struct Request {
 
 /// Checkpoint intervals in which the ring may overwrite the frames by itself.
 const INTERVALS_WAITED: u32 = 2;
-
 /// A busy ring keeps a file full for only a part of a round, and a look must fall into that time.
 const LOOKS_PER_INTERVAL: u32 = 20;
 const PAUSE_MIN: Duration = Duration::from_millis(10);
-
 /// Old bytes behind the last frame of a file that later rounds may never reach: the largest frame did not fit there.
 const REST_BYTES_MAX: u64 = 2 << 20;
 

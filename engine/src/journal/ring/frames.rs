@@ -26,20 +26,17 @@ use crate::planted::{self, Bug};
 /// A concurrent write costs another flush, which pays off only from this size. A smaller group waits for the first
 /// write, unless it has [`Stragglers`]. A guess.
 const CONCURRENT_BYTES_MIN: usize = 32 << 10;
-
 /// After two appends at the same time, others are expected during this number of writes. A guess. A single producer that
 /// waits for each acknowledgement is alone: a pause would only delay it.
 const WRITES_IN_COMPANY: u8 = 8;
-
 /// Appends within this time are probably the partitions of one request, and no company. A guess.
 const SAME_REQUEST: Duration = Duration::from_micros(100);
-
 /// Bytes that a shard adds to a group without the lock. With more, a concurrent write would begin late, because nobody knows of them.
 const ALLOWANCE_BYTES: usize = CONCURRENT_BYTES_MIN / 2;
 
 pub(crate) struct Frames {
     pub(in crate::journal) files: Files,
-    /// Groups to write, oldest first. The last one still takes entries. Producers need [`super::admission`], and all other
+    /// Groups to write, oldest first. The last one still takes entries. Producers need `admission`, and all other
     /// writers wait for their commits.
     groups: VecDeque<Waiting>,
     open: OpenSequence,

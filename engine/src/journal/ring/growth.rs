@@ -17,10 +17,8 @@ use crate::journal::files::ring_file::RingFile;
 
 /// Pause after a file could not be created: a full disk stays full for a while.
 const GROW_AGAIN_AFTER: Duration = Duration::from_secs(1);
-
 /// A file begins when half a file is left.
 const ZEROS_PER_WRITTEN_BYTE: u64 = 2;
-
 /// Size of a write while nobody produces, or while the writer waits for the file.
 const URGENT_BYTES: u64 = 2 << 20;
 const WRITE_BYTES_MAX: u64 = 8 << 20;

@@ -38,7 +38,6 @@ use wakeup::Wakeup;
 /// How long a journal that closes waits for its last writes. On a full disk, they could wait for room for ever. Nobody
 /// waits for their records any more. A guess.
 const LAST_WRITES_MAX: Duration = Duration::from_secs(5);
-
 /// How long a journal that closes waits for the removal of its files from a disk of their own, which may hang. A guess.
 const REMOVAL_MAX: Duration = Duration::from_secs(10);
 
@@ -75,7 +74,7 @@ pub struct Ring {
 }
 
 impl Ring {
-    /// Opens the journal of a log directory, or creates it. Run [`replay`](super::replay()) over the directory first.
+    /// Opens the journal of a log directory, or creates it. Run [`replay`](crate::recovery::replay()) over the directory first.
     #[reactor::boxed(?Send)]
     pub async fn open(log_dir: &Path, config: JournalConfig) -> Result<Arc<Ring>, JournalError> {
         let log_dir = log_dir.to_owned();
@@ -183,7 +182,7 @@ impl Ring {
     }
 
     /// Like [`Ring::publish`], after a change that may let the next frame fit.
-    pub(super) fn publish_room(&self, mut frames: MutexGuard<'_, Frames>) {
+    fn publish_room(&self, mut frames: MutexGuard<'_, Frames>) {
         frames.is_full = false;
         self.publish(frames);
     }
@@ -201,7 +200,7 @@ impl Ring {
         self.durable.0.load(Ordering::Acquire)
     }
 
-    pub(super) fn set_durable(&self, sequence: u64) {
+    fn set_durable(&self, sequence: u64) {
         self.durable.0.fetch_max(sequence, Ordering::Release);
     }
 
@@ -255,7 +254,7 @@ impl Ring {
         self.fault().is_some() || self.frames().is_closing
     }
 
-    pub(super) fn wake_tasks(&self) {
+    fn wake_tasks(&self) {
         let writers = self.frames().take_writers();
         writers.into_iter().for_each(Waker::wake);
         self.rounds.wake_all();

@@ -18,7 +18,6 @@ use crate::journal::files::format::{ENTRY_HEADER_BYTES, EntryHeader, entry_bytes
 
 /// A smaller body is copied twice, by its shard and by the writer. That costs less than a reference which two cores count.
 const SHARED_BYTES_MIN: usize = 2 << 10;
-
 /// The first capacity of a parcel.
 const PARCEL_BYTES: usize = 4 << 10;
 

@@ -10,7 +10,6 @@ use reactor::Instant;
 
 /// On a faster disk, the second frame would save little more than the time in which it gathers.
 const WRITE_TIME_MIN: Duration = Duration::from_micros(500);
-
 /// Stragglers are gathered for this time, and for a part of a write. A guess: a few wake-ups of other threads.
 const GATHER_MIN: Duration = Duration::from_micros(150);
 const GATHERED_PART: u32 = 16;

@@ -9,19 +9,19 @@
 //! | the log ends before records that a truncation was removing | nothing | they were removed on purpose |
 //! | missing frame that may have been in flight | replay what fits | neither it nor a later one was acknowledged |
 //! | missing frame that was durable | replay what fits, report | the segments may have the lost records |
-//! | missing file, see `file_list` | replay what fits, report | the segments may have the lost records |
+//! | missing file, see `journal::files::file_list` | replay what fits, report | the segments may have the lost records |
 //! | frame below the newest `replay_from` | skip | its entries were synced in segments before that |
 //! | reset of a partition | skip its entries in earlier frames | the log was truncated later, the rest was synced |
 //! | receipts of a partition | keep the bytes of its reused segment that match them | the disk had them before an acknowledgement |
 //! | entry of a partition in another log directory | hand it over, see `moved` | the replay of that directory follows |
 //! | entry of an unknown partition | skip | its topic was deleted |
-//! | entry of a partition with unusable files | set aside, see `aside` | the log gets it back before it opens |
+//! | entry of a partition with unusable files | set aside, see `journal::files::aside` | the log gets it back before it opens |
 //! | entry of a partition with records set aside | skip | these include it, and the log took none since |
 //! | entry for which the disk has no space | skip its partition, keep the journals | the log stays closed until [`resume`] has succeeded |
 //! | older blocks, zeros, frames of another journal | end of the file | sequences and journal ids never repeat |
 //! | damaged file header, and a frame behind it | refuse to start, name the file | the frame's journal is unknown |
 //! | newer format version | refuse to start | |
-//! | link to a journal on another disk | see `link` | |
+//! | link to a journal on another disk | see `journal::files::link` | |
 //!
 //! A frame is acknowledged only when all frames before it are durable. Its trailer says which ones were when it was written.
 //! `durable_ends` has the proofs that the records of a partition were durable.
@@ -32,6 +32,10 @@
 
 pub(super) mod bring_back;
 mod durable_ends;
+#[cfg_attr(
+    not(feature = "internals"),
+    allow(dead_code, reason = "only tools and tests read journaled batches")
+)]
 pub(super) mod journaled;
 mod moved;
 pub(super) mod owner;

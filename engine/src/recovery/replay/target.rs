@@ -21,7 +21,6 @@ use types::{Offset, Timestamp, TopicIdPartition};
 
 /// Entries are collected into writes of this size. Thousands of partitions may be open for replay at once.
 const BUFFER_BYTES: usize = 16 << 10;
-
 /// Size at which replay begins another segment. This is Kafka's default, because the topic's own value is not known
 /// here.
 const SEGMENT_BYTES: u64 = 1 << 30;

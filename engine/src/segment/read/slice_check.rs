@@ -21,7 +21,7 @@ use types::Offset;
 #[derive(Clone, Debug)]
 pub(crate) struct FileSlice {
     /// Less than 4 GiB.
-    pub(crate) positions: Range<u64>,
+    pub(super) positions: Range<u64>,
     /// No batch begins before the segment's base offset.
     pub(crate) segment: Offset,
     /// Each batch ends within these offsets.
@@ -40,7 +40,7 @@ impl Default for FailedCheck {
 
 impl FileSlice {
     /// Waits for the disk if an earlier check has failed within the slice.
-    pub(crate) fn into_chunk(self, file: File, failed: &FailedCheck) -> Result<SendChunk, ScanError> {
+    pub(super) fn into_chunk(self, file: File, failed: &FailedCheck) -> Result<SendChunk, ScanError> {
         let Range { start, end } = self.positions;
         let check = SliceCheck {
             expected: self.segment,

@@ -10,7 +10,6 @@ use crate::thresholds;
 /// Without a limit of its own, this part of the disk may wait. A hundred busy partitions with segments of 1 GiB need a
 /// tenth of 1.5 TB.
 const PART_OF_DISK: u64 = 10;
-
 /// With less free space than this, nothing waits. Far above the space at which producers are refused.
 const FREE_BYTES_MIN: u64 = 256 << 20;
 const FREE_BYTES_MIN_SIMULATED: u64 = 4 << 10;

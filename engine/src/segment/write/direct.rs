@@ -16,7 +16,7 @@
 //! The bytes before `position` may have been acknowledged. The write repeats them unchanged, so they survive a torn
 //! write. A sync of the file follows before any of the new batches is acknowledged.
 //!
-//! During a direct write, nobody else writes to the file ([`super::tail_cache::TailCache::is_being_written`]). Timeline
+//! During a direct write, nobody else writes to the file (`TailCache::is_being_written`). Timeline
 //! of the loss that this prevents: another batch is written to the last block, synced and acknowledged. Then the direct
 //! write arrives and replaces it by zeros.
 
@@ -35,9 +35,8 @@ use crate::segment::reuse::end_mark_bytes;
 use crate::thresholds::{self, Guarded};
 
 /// Size of one request to the disk. Several are in flight.
-const PIECE_BYTES: u64 = 1 << 20;
+pub(super) const PIECE_BYTES: u64 = 1 << 20;
 const PIECE_BYTES_SIMULATED: u64 = BLOCK_BYTES as u64;
-
 /// A batch of up to this many pieces is written with one request. Kafka's default limit for a batch is just above 1 MiB.
 const UNSPLIT_PIECES_MAX: usize = 2;
 

@@ -2,3 +2,4 @@
 
 pub(super) mod direct;
 pub(crate) mod sync;
+pub(super) mod write_back;

@@ -1,4 +1,4 @@
-//! Syncs one log, or many at once: which files, in which order. [`super::commit`] explains the loss that each step
+//! Syncs one log, or many at once: which files, in which order. `log::write::sync` explains the loss that each step
 //! prevents.
 
 use std::io;
@@ -11,6 +11,7 @@ use reactor::{File, OpenMode};
 use super::direct::SegmentWrite;
 use crate::cache::RecordCache;
 use crate::planted::{self, Bug};
+use crate::segment::active::SavedIndex;
 use crate::segment::errors::{copy_of, is_disk_failure, is_shortage};
 use crate::segment::file::write_whole;
 use crate::segment::reuse::LengthToNote;
@@ -47,10 +48,7 @@ pub(crate) struct RecoveryAids {
     pub(crate) snapshot_bytes: Vec<u8>,
     /// Path, position and bytes of each part.
     pub(crate) index_parts: Vec<(PathBuf, u64, Vec<u8>)>,
-    /// Number of entries that the two index files have afterwards.
-    pub(crate) index_entries: (usize, usize),
-    /// Size of the active segment at `offset`.
-    pub(crate) segment_bytes: u64,
+    pub(crate) saved_index: SavedIndex,
     /// An old snapshot that a newer, synced one has replaced.
     pub(crate) obsolete: Option<(Offset, PathBuf)>,
 }

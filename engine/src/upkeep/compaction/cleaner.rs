@@ -10,7 +10,7 @@ use super::filter::{Filter, Verdict};
 use super::offset_map::OffsetMap;
 use super::reader::Opened;
 use super::transactions::Transactions;
-use super::{CompactError, Source};
+use super::{CompactError, Sliced, Source};
 use crate::batch::Batch;
 use crate::format::{
     AbortedTransaction, BULK_BYTES, FileKind, FileName, LargestTimestamp, SegmentIndex, Suffix, relative,
@@ -147,8 +147,54 @@ impl Cleaning {
         }
     }
 
+    /// The group, its new segment, and the state for the next group. The segment is `None` if it would equal the old
+    /// one.
+    pub(super) fn finish(self) -> (CleanGroup, Option<Cleaned>, Transactions) {
+        (self.group, self.cleaned, self.transactions)
+    }
+
+    /// Writes the segment to the disk under its `.swap` name, the log last: `.log.swap` means that all files are there.
+    fn seal(&mut self) -> Result<(), CompactError> {
+        let purge = self.purged_below.map(|below| Purge {
+            below: below.max(self.cleaner.purged_below),
+            id: reactor::random_u64(),
+        });
+        // The purge is stored first, because a start puts every `.swap` segment into the log.
+        if let Some((purge, last)) = purge.zip(self.group.sources.last()) {
+            purge.store(&self.cleaner.dir).map_err(|error| last.io(error))?;
+        }
+        let index = self.transactions.take_index();
+        let Some((mut output, last)) = self.output.take().zip(self.group.sources.last()) else {
+            return Ok(());
+        };
+        if !self.is_changed {
+            return disk::remove_file(&output.path).map_err(|error| last.io(error));
+        }
+        // Write the index even without entries: it must replace the old segment's index.
+        let had_transactions = self
+            .group
+            .sources
+            .iter()
+            .any(|source| self.cleaner.has_transactions(source));
+        let transactions = (had_transactions || !index.is_empty()).then_some(index.as_slice());
+        output
+            .seal(&self.cleaner.dir, transactions, &last.path)
+            .map_err(|error| last.io(error))?;
+        self.cleaned = Some(Cleaned {
+            base_offset: output.base_offset,
+            size_bytes: output.size_bytes,
+            largest: output.index.largest(),
+            has_transactions: !index.is_empty(),
+            purge,
+            file: output.file,
+        });
+        Ok(())
+    }
+}
+
+impl Sliced for Cleaning {
     /// Reads about `slice_bytes` more and writes the remaining records. The last slice syncs the segment.
-    pub(super) fn step(&mut self, slice_bytes: u64) -> Result<Step, CompactError> {
+    fn step(&mut self, slice_bytes: u64) -> Result<Step, CompactError> {
         let mut spent = 0;
         while let Some(source) = self.group.sources.get(self.at) {
             if self.position == 0 {
@@ -212,56 +258,12 @@ impl Cleaning {
         })
     }
 
-    /// The group, its new segment, and the state for the next group. The segment is `None` if it would equal the old
-    /// one.
-    pub(super) fn finish(self) -> (CleanGroup, Option<Cleaned>, Transactions) {
-        (self.group, self.cleaned, self.transactions)
-    }
-
     /// Removes the file of a segment that will not be finished.
-    pub(super) fn abandon(&mut self) {
+    fn abandon(&mut self) {
         if let Some(output) = self.output.take() {
             // if this fails, the next start removes the file, or the next compaction overwrites it
             let _ = disk::remove_file(&output.path);
         }
-    }
-
-    /// Writes the segment to the disk under its `.swap` name, the log last: `.log.swap` means that all files are there.
-    fn seal(&mut self) -> Result<(), CompactError> {
-        let purge = self.purged_below.map(|below| Purge {
-            below: below.max(self.cleaner.purged_below),
-            id: reactor::random_u64(),
-        });
-        // The purge is stored first, because a start puts every `.swap` segment into the log.
-        if let Some((purge, last)) = purge.zip(self.group.sources.last()) {
-            purge.store(&self.cleaner.dir).map_err(|error| last.io(error))?;
-        }
-        let index = self.transactions.take_index();
-        let Some((mut output, last)) = self.output.take().zip(self.group.sources.last()) else {
-            return Ok(());
-        };
-        if !self.is_changed {
-            return disk::remove_file(&output.path).map_err(|error| last.io(error));
-        }
-        // Write the index even without entries: it must replace the old segment's index.
-        let had_transactions = self
-            .group
-            .sources
-            .iter()
-            .any(|source| self.cleaner.has_transactions(source));
-        let transactions = (had_transactions || !index.is_empty()).then_some(index.as_slice());
-        output
-            .seal(&self.cleaner.dir, transactions, &last.path)
-            .map_err(|error| last.io(error))?;
-        self.cleaned = Some(Cleaned {
-            base_offset: output.base_offset,
-            size_bytes: output.size_bytes,
-            largest: output.index.largest(),
-            has_transactions: !index.is_empty(),
-            purge,
-            file: output.file,
-        });
-        Ok(())
     }
 }
 

@@ -6,7 +6,7 @@ use super::cleaner::Cleaner;
 use super::offset_map::OffsetMap;
 use super::reader::Opened;
 use super::transactions::Transactions;
-use super::{CompactError, Source};
+use super::{CompactError, Sliced, Source};
 use crate::batch::MAX_DECOMPRESSED_BYTES;
 use crate::planted::{self, Bug};
 use crate::segment::Step;
@@ -48,8 +48,14 @@ impl Mapping {
         }
     }
 
+    pub(super) fn finish(self) -> OffsetMap {
+        self.map
+    }
+}
+
+impl Sliced for Mapping {
     /// Reads about `slice_bytes` more.
-    pub(super) fn step(&mut self, slice_bytes: u64) -> Result<Step, CompactError> {
+    fn step(&mut self, slice_bytes: u64) -> Result<Step, CompactError> {
         let sources = self.sources.clone();
         let mut spent = 0;
         while let Some(source) = sources.get(self.at) {
@@ -108,9 +114,5 @@ impl Mapping {
             bytes: spent,
             is_done: true,
         })
-    }
-
-    pub(super) fn finish(self) -> OffsetMap {
-        self.map
     }
 }

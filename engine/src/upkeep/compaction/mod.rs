@@ -23,7 +23,7 @@
 //!   that finds no batches sets its delete horizon. Control batches that mark no transaction stay.
 //!
 //! Differences from Kafka:
-//! - The log remembers that it has removed tombstones or markers, for followers that have missed them ([`super::Purge`]).
+//! - The log remembers that it has removed tombstones or markers, for followers that have missed them ([`crate::recovery::Purge`]).
 //! - The last batch of every rewritten segment stays, even if it is empty, so that a segment shows exactly which
 //!   offsets it covers. Kafka keeps only the last batch of a round.
 //! - Only segments below the recovery point are compacted, because the segments that a `.swap` replaces must be on the
@@ -41,7 +41,7 @@
 //! - The `.swap` files lose their suffix, the log last.
 //!
 //! Until `.log.swap` exists, all old files are there. From then on, a start finishes the work (see
-//! [`super::leftovers`]). Readers keep the old files open and are not disturbed.
+//! `recovery::leftovers`). Readers keep the old files open and are not disturbed.
 
 mod cleaner;
 mod filter;
@@ -62,6 +62,7 @@ use thiserror::Error;
 use crate::batch::BatchError;
 use crate::format::{Damage, DamageAt, ScanError};
 use crate::log::DiskFault;
+use crate::segment::Step;
 use types::Offset;
 
 pub use filter::FilterError;
@@ -115,7 +116,7 @@ struct Source {
     base_offset: Offset,
     /// Base offset of the next segment.
     end: Offset,
-    /// Offsets that are missing before `end` are lost, see `super::seamless`.
+    /// Offsets that are missing before `end` are lost, see `log::integrity`.
     must_reach_end: bool,
     size_bytes: u64,
     pub(crate) path: PathBuf,
@@ -169,4 +170,12 @@ impl Source {
 pub enum Purging {
     Allowed,
     Postponed,
+}
+
+/// Work in slices, because other tasks share its thread.
+trait Sliced: Send + Sized + 'static {
+    fn step(&mut self, slice_bytes: u64) -> Result<Step, CompactError>;
+
+    /// Called after a failed step. No other step follows.
+    fn abandon(&mut self) {}
 }

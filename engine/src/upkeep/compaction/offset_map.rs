@@ -20,7 +20,6 @@ const FREE: Slot = Slot {
     offset: Offset::NONE,
 };
 const SLOT_BYTES: usize = size_of::<Slot>();
-
 /// A map without room for a key would make no progress.
 const SLOTS_MIN: usize = 16;
 

@@ -6,40 +6,17 @@ use std::time::Duration;
 
 use super::cleaner::{self, CleanGroup, Cleaned, Cleaning, Unpublished};
 use super::mapping::Mapping;
-use super::plan::Plan;
+use super::plan::{Plan, compact_error, new_cleaner, plan_compaction, sources};
+use super::swap::{finish_swap, swap_in};
 use super::transactions::Transactions;
-use super::{CompactError, Compacted, Purging};
+use super::{CompactError, Compacted, Purging, Sliced};
 use crate::log::Log;
-use crate::segment::{Step, copy_of, is_shortage, trash};
+use crate::segment::{copy_of, is_shortage, trash};
 use crate::upkeep::pace::Pace;
 use types::{Offset, Timestamp};
 
 /// Pause before the directory is synced again after a shortage, such as no free descriptor.
 const SYNC_AGAIN_AFTER: Duration = Duration::from_millis(100);
-
-/// Work in slices, because other tasks share its thread.
-trait Sliced: Send + Sized + 'static {
-    fn step(&mut self, slice_bytes: u64) -> Result<Step, CompactError>;
-
-    /// Called after a failed step. No other step follows.
-    fn abandon(&mut self) {}
-}
-
-impl Sliced for Mapping {
-    fn step(&mut self, slice_bytes: u64) -> Result<Step, CompactError> {
-        Mapping::step(self, slice_bytes)
-    }
-}
-
-impl Sliced for Cleaning {
-    fn step(&mut self, slice_bytes: u64) -> Result<Step, CompactError> {
-        Cleaning::step(self, slice_bytes)
-    }
-
-    fn abandon(&mut self) {
-        Cleaning::abandon(self);
-    }
-}
 
 impl Log {
     /// Compacts the log if it is due. `None` if it is not due, or if a compaction is already running.
@@ -54,22 +31,18 @@ impl Log {
         purging: Purging,
     ) -> Result<Option<Compacted>, CompactError> {
         let plan = {
-            let mut state = self.inner.state.borrow_mut();
+            let mut state = self.state_mut();
             state.check_online()?;
-            let log_start = state.log_start;
-            if state.compaction.is_running {
+            if !state.compaction.begin() {
                 return Ok(None);
             }
-            match state.plan_compaction(now, purging) {
-                Ok(Some(plan)) => {
-                    state.compaction.is_running = true;
-                    plan
-                }
-                Ok(None) => return Ok(None),
-                Err(error) => return Err(state.compact_error(log_start, error)),
-            }
+            let plan = plan_compaction(&mut state, now, purging);
+            plan.map_err(|error| compact_error(&state, state.offsets.log_start(), error))
         };
         let guard = Running(self);
+        let Some(plan) = plan? else {
+            return Ok(None);
+        };
         let compacted = self.compact_rounds(plan, now).await;
         drop(guard);
         match compacted {
@@ -93,7 +66,7 @@ impl Log {
                 Ok(round_end) if round_end > first_dirty => {
                     compacted.rounds += 1;
                     compacted.cleaned_to = round_end;
-                    self.inner.state.borrow_mut().compaction.cleaned_to = Some(round_end);
+                    self.state_mut().compaction.note_round(round_end);
                 }
                 Ok(_) => break, // retention deleted everything that was left to compact
                 // Retention deleted a segment during the compaction, which ends here.
@@ -101,9 +74,9 @@ impl Log {
                 Err(error) => return Err(error),
             }
         }
-        let sources = self.inner.state.borrow().sources(plan.uncleanable);
-        compacted.segments_after = sources.len();
-        compacted.bytes_after = sources.iter().map(|source| source.size_bytes).sum();
+        let remaining = sources(&self.state(), plan.uncleanable);
+        compacted.segments_after = remaining.len();
+        compacted.bytes_after = remaining.iter().map(|source| source.size_bytes).sum();
         Ok(compacted)
     }
 
@@ -118,15 +91,15 @@ impl Log {
         compacted: &mut Compacted,
     ) -> Result<Offset, CompactError> {
         let (sources, cleaner, end_offset) = {
-            let state = self.inner.state.borrow();
+            let state = self.state();
             state.check_online()?;
-            let cleaner = Arc::new(state.cleaner(now, plan.purging));
-            (state.sources(plan.uncleanable), cleaner, state.end_offset)
+            let cleaner = Arc::new(new_cleaner(&state, now, plan.purging));
+            (sources(&state, plan.uncleanable), cleaner, state.end_offset())
         };
         // Commit first: the cleaner keeps only the last batch of each producer, which may lie behind the compacted
         // part. If a power cut removed it, the acknowledged batch before it would already be gone, with its sequence.
         if self.commit(end_offset).await.is_err() {
-            self.inner.state.borrow().check_online()?;
+            self.state().check_online()?;
             return Ok(first_dirty); // the log was truncated
         }
         if compacted.rounds == 0 {
@@ -171,7 +144,7 @@ impl Log {
                 return Ok(job);
             }
             pace.spend(step.bytes).await;
-            let online = self.inner.state.borrow().check_online();
+            let online = self.state().check_online();
             if let Err(fault) = online {
                 reactor::background_upkeep(move || job.abandon()).await;
                 return Err(fault.into());
@@ -182,7 +155,7 @@ impl Log {
     fn give_up_if_unpublished(&self, error: CompactError) -> CompactError {
         match error {
             CompactError::Io { source, .. } if Unpublished::is_cause_of(&source) => {
-                let fault = self.inner.state.borrow_mut().fail("compact", copy_of(&source));
+                let fault = self.state_mut().fail("compact", copy_of(&source));
                 CompactError::Offline(fault)
             }
             error => error,
@@ -192,13 +165,13 @@ impl Log {
     async fn exchange(&self, group: &CleanGroup, cleaned: Cleaned) -> Result<(), CompactError> {
         let base_offset = cleaned.base_offset;
         let (swapped, delay_ms) = {
-            let mut state = self.inner.state.borrow_mut();
+            let state = &mut *self.state_mut();
             state.check_online()?;
             // The id changes in the same step as the records that followers get.
             if let Some(purge) = cleaned.purge {
-                state.replace_purge(purge);
+                state.integrity.flag_files.replace_purge(&state.dir, purge);
             }
-            let swapped = state.swap_in(group, cleaned);
+            let swapped = swap_in(state, group, cleaned);
             let swapped = swapped.map_err(|error| state.fail("swap compacted segment", error))?;
             (swapped, state.config.file_delete_delay_ms)
         };
@@ -214,9 +187,9 @@ impl Log {
                 synced => break synced,
             }
         };
-        let mut state = self.inner.state.borrow_mut();
+        let mut state = self.state_mut();
         state.check_online()?;
-        let finished = synced.and_then(|()| state.finish_swap(base_offset, swapped.segment_id));
+        let finished = synced.and_then(|()| finish_swap(&mut state, base_offset, swapped.segment_id));
         finished.map_err(|error| state.fail("swap compacted segment", error))?;
         Ok(())
     }
@@ -228,7 +201,7 @@ impl Log {
             CompactError::Damaged { segment, .. } | CompactError::Undecodable { segment, .. } => *segment,
             CompactError::Offline(_) | CompactError::Io { .. } => return error,
         };
-        self.inner.state.borrow_mut().compaction.stop = Some(segment);
+        self.state_mut().compaction.stop_at(segment);
         if let Err(fault) = self.scrub_segment(segment, now).await {
             return fault.into();
         }
@@ -241,6 +214,6 @@ struct Running<'a>(&'a Log);
 
 impl Drop for Running<'_> {
     fn drop(&mut self) {
-        self.0.inner.state.borrow_mut().compaction.is_running = false;
+        self.0.state_mut().compaction.end();
     }
 }

@@ -24,8 +24,7 @@ use crate::batch::{BatchBuilder, BatchHeader, ControlRecordType, EndTransactionM
 use crate::format::{AbortedTransaction, BadRange, Marker, ScanError};
 use crate::log::{Log, State};
 use crate::planted::{self, Bug};
-use crate::producers::ProducerStates;
-use crate::recovery::Known;
+use crate::producers::{ProducerScan, ProducerStates};
 use crate::segment::Found;
 use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
@@ -51,10 +50,10 @@ impl LostMarkers {
 impl Log {
     /// Reads the batch headers of each segment that has bad ranges, on a helper thread.
     pub async fn lost_markers(&self) -> io::Result<LostMarkers> {
-        let damaged: Vec<Offset> = self.inner.state.borrow().quarantines.keys().copied().collect();
+        let damaged: Vec<Offset> = self.state().segments.quarantines().keys().copied().collect();
         let mut markers = LostMarkers::default();
         for base_offset in damaged {
-            let job = self.inner.state.borrow().marker_job(base_offset)?;
+            let job = marker_job(&self.state(), base_offset)?;
             let Some(job) = job else { continue };
             for marker in reactor::background(job).await.map_err(ScanError::into_io)? {
                 let is_left_out = planted::is(match marker.kind {
@@ -62,7 +61,7 @@ impl Log {
                     _ => Bug::LostCommitNotRebuilt,
                 });
                 if !is_left_out {
-                    let epoch = self.inner.state.borrow().epochs.epoch_of(marker.offset);
+                    let epoch = self.state().epochs.epoch_of(marker.offset);
                     let batch = marker.to_batch(epoch.unwrap_or(LeaderEpoch::NONE))?;
                     markers.0.insert(marker.offset, batch);
                 }
@@ -72,50 +71,37 @@ impl Log {
     }
 }
 
-impl State {
-    /// The blocking search in one segment. `None` if the segment has no bad range any more, or its transaction index is lost, too.
-    fn marker_job(
-        &self,
-        base_offset: Offset,
-    ) -> io::Result<Option<impl FnOnce() -> Result<Vec<LostMarker>, ScanError> + Send + use<>>> {
-        let Some(quarantine) = self.quarantines.get(&base_offset) else {
+/// The blocking search in one segment. `None` if the segment has no bad range any more, or its transaction index is lost, too.
+fn marker_job(
+    state: &State,
+    base_offset: Offset,
+) -> io::Result<Option<impl FnOnce() -> Result<Vec<LostMarker>, ScanError> + Send + use<>>> {
+    let Some(quarantine) = state.segments.quarantines().get(&base_offset) else {
+        return Ok(None);
+    };
+    let (ranges, end) = (quarantine.ranges().to_vec(), state.segments.end_of(base_offset));
+    let aborted = match state.transaction_reader().aborted(base_offset, end) {
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+            tracing::error!(partition = %state.partition, segment = %base_offset, %error, "cannot rebuild lost transaction markers");
             return Ok(None);
-        };
-        let (ranges, end) = (quarantine.ranges().to_vec(), self.end_of_closed(base_offset));
-        let aborted = match self.aborted_transactions(base_offset, end) {
-            Err(error) if error.kind() == io::ErrorKind::InvalidData => {
-                tracing::error!(partition = %self.partition, segment = %base_offset, %error, "cannot rebuild lost transaction markers");
-                return Ok(None);
-            }
-            aborted => aborted?,
-        };
-        let found = |base_offset| Found {
-            base_offset,
-            size_bytes: self.readable_bytes(base_offset),
-        };
-        let bases = self.base_offsets().into_iter();
-        let segments: Vec<Found> = bases.take_while(|base| *base < end).map(found).collect();
-        let (dir, quarantines, segment) = (self.dir.clone(), self.quarantines.clone(), found(base_offset));
-        let rules = self.config.recovery_rules(State::now());
-        Ok(Some(move || {
-            let known = Known {
-                dir: &dir,
-                segments: &segments,
-                quarantines: &quarantines,
-                rules: &rules,
-                log_start: segments.first().map_or(base_offset, |first| first.base_offset),
-                end_offset: end,
-            };
-            let mut snapshots: Vec<Offset> = segments.iter().map(|segment| segment.base_offset).collect();
-            let before = known.states_at(base_offset, &snapshots)?;
-            snapshots.push(end);
-            let mut search = Search::new(&before, known.states_at(end, &snapshots)?, &aborted);
-            known.each_header(&segment, base_offset, |header, marker| {
-                search.handle_batch(header, marker.map(|(marker, _)| marker))
-            })?;
-            Ok(search.finish(&ranges))
-        }))
-    }
+        }
+        aborted => aborted?,
+    };
+    let scan = ProducerScan::of(&state.segments, end);
+    let segment = Found {
+        base_offset,
+        size_bytes: state.segments.readable_bytes(base_offset),
+    };
+    Ok(Some(move || {
+        let mut snapshots: Vec<Offset> = scan.segments().iter().map(|one| one.base_offset).collect();
+        let before = scan.states_at(base_offset, &snapshots)?;
+        snapshots.push(end);
+        let mut search = Search::new(&before, scan.states_at(end, &snapshots)?, &aborted);
+        scan.each_header(&segment, base_offset, |header, marker| {
+            search.handle_batch(header, marker.map(|(marker, _)| marker))
+        })?;
+        Ok(search.finish(&ranges))
+    }))
 }
 
 struct LostMarker {

@@ -16,9 +16,9 @@
 //! Some fields lie outside a batch's CRC. Length and base offset are checked against the neighbours. For the leader
 //! epoch, and for offsets that are missing at the end of a segment, see `log::integrity`.
 //!
-//! Quarantined ranges are never served. A read of their offsets returns [`super::ReadError::Damaged`], which names the
-//! offset where the log continues. All other records stay readable (see `read`). A file beside the segment stores the
-//! ranges (see `quarantine`), and is removed with it. Compaction stops before such a segment, because it does not
+//! Quarantined ranges are never served. A read of their offsets returns `ReadError::Damaged`, which names the
+//! offset where the log continues. All other records stay readable. A file beside the segment stores the
+//! ranges (`format::Quarantine`), and is removed with it. Compaction stops before such a segment, because it does not
 //! know the keys in the bad range. Retention removes the segment like any other. A replica fetches the range again
 //! from its leader (see `patch`). If no replica has it, only its transaction markers are rebuilt (see `lost_markers`).
 
@@ -65,9 +65,9 @@ impl Log {
         let mut from = Offset::ZERO;
         loop {
             let due = {
-                let state = self.inner.state.borrow();
+                let state = self.state();
                 state.check_online()?;
-                state.next_to_scrub(from, now, rules.interval_ms)
+                next_to_scrub(&state, from, now, rules.interval_ms, self.active_checked())
             };
             let Some(base_offset) = due.filter(|_| !self.is_paused(&pace)) else {
                 return Ok(scrubbed);
@@ -78,7 +78,7 @@ impl Log {
     }
 
     /// Verifies one segment now, even if it is not due.
-    pub(crate) async fn scrub_segment(
+    pub(super) async fn scrub_segment(
         &self,
         base_offset: Offset,
         now: Timestamp,
@@ -90,12 +90,12 @@ impl Log {
 
     /// Verifies the segment in which a read has failed, or that [`Log::suspect`] has named.
     pub async fn verify_suspect(&self, now: Timestamp) -> Result<Scrubbed, DiskFault> {
-        let suspect = self.inner.state.borrow().integrity.suspect;
+        let suspect = self.state().integrity.suspect();
         let Some(offset) = suspect else {
             return Ok(Scrubbed::default());
         };
         let scrubbed = self.verify_at(offset, now).await;
-        self.inner.state.borrow_mut().integrity.suspect = None;
+        self.state_mut().integrity.clear_suspect();
         scrubbed
     }
 
@@ -117,15 +117,12 @@ impl Log {
     ) -> Result<(), DiskFault> {
         // Only a closed segment has a quarantine. So an active one with damage is closed, and verified once more.
         for _ in 0..2 {
-            let job = self.inner.state.borrow().scrub_job(base_offset);
+            let job = scrub_job(&self.state(), base_offset);
             let Some((segment_id, job)) = job else { break };
-            let was_active = self.inner.state.borrow().active.segment.id == segment_id;
+            let was_active = self.state().segments.active.id == segment_id;
             let Some(job) = verify(self, job, pace).await? else {
                 if !self.is_paused(pace) {
-                    self.inner
-                        .state
-                        .borrow_mut()
-                        .not_verified(base_offset, segment_id, now);
+                    not_verified(&mut self.state_mut(), base_offset, segment_id, now);
                 }
                 break;
             };
@@ -147,7 +144,7 @@ impl Log {
 
     /// A verification at full speed is part of a repair, and goes on.
     fn is_paused(&self, pace: &Pace) -> bool {
-        pace.is_limited() && self.inner.state.borrow().integrity.is_scrub_paused
+        pace.is_limited() && self.state().integrity.is_scrub_paused()
     }
 
     /// Applies the verification of a segment that was active. Returns whether it has damage, and is closed and synced now.
@@ -158,19 +155,21 @@ impl Log {
         now: Timestamp,
     ) -> Result<bool, DiskFault> {
         let is_active = {
-            let mut state = self.inner.state.borrow_mut();
-            if state.segment_id(job.base_offset) != Some(segment_id) {
+            let mut state = self.state_mut();
+            if !state.segments.has(job.base_offset, segment_id) {
                 return Ok(false);
             }
-            state.integrity.active_verified = Some((segment_id, now));
-            state.active.checked = now;
+            if state.segments.active.id == segment_id {
+                note_verified(&mut state, job.base_offset, segment_id, now);
+            }
+            state.integrity.note_active_checked(now);
             if let Some(offset) = job.false_epoch {
                 state.note_false_epoch(offset);
             }
             if job.quarantine.is_empty() {
                 return Ok(false);
             }
-            state.active.segment.id == segment_id
+            state.segments.active.id == segment_id
         };
         if is_active {
             self.roll(now).await?;
@@ -180,8 +179,8 @@ impl Log {
 
     /// The known bad ranges of the log.
     pub fn bad_ranges(&self) -> Vec<BadRange> {
-        let state = self.inner.state.borrow();
-        let ranges = state.quarantines.values();
+        let state = self.state();
+        let ranges = state.segments.quarantines().values();
         ranges.flat_map(Quarantine::ranges).copied().collect()
     }
 
@@ -194,16 +193,11 @@ impl Log {
     ) -> Result<(u64, u64), DiskFault> {
         let base_offset = job.base_offset;
         let (path, counts, found) = {
-            let mut state = self.inner.state.borrow_mut();
+            let mut state = self.state_mut();
             state.check_online()?;
-            let Some(segment) = state
-                .closed
-                .get_mut(&base_offset)
-                .filter(|segment| segment.id == segment_id)
-            else {
+            if !note_verified(&mut state, base_offset, segment_id, now) {
                 return Ok((0, 0));
-            };
-            segment.verified = now;
+            }
             if let Some(offset) = job.false_epoch {
                 state.note_false_epoch(offset);
             }
@@ -217,19 +211,14 @@ impl Log {
             }
             state.note_segment_end(base_offset, job.next_offset == job.end);
             let found = job.quarantine;
-            let known = state.quarantines.remove(&base_offset).unwrap_or_default();
+            let known = state.segments.replace_quarantine(base_offset, found.clone());
             if known == found {
-                if !found.is_empty() {
-                    state.quarantines.insert(base_offset, found);
-                }
                 return Ok((0, 0));
             }
-            state.tell(base_offset, &known, &found, job.first_damage);
+            log_changes(&state.partition, base_offset, &known, &found, job.first_damage);
             let counts = (missing(&found, &known), missing(&known, &found));
             if found.is_empty() {
-                state.compaction.stop.take_if(|stop| *stop == base_offset);
-            } else {
-                state.quarantines.insert(base_offset, found.clone());
+                state.compaction.resume(base_offset..=base_offset);
             }
             let name = FileName::new(base_offset, FileKind::Quarantine, Suffix::Live);
             (name.in_dir(&state.dir), counts, found.without_gap())
@@ -242,14 +231,7 @@ impl Log {
             // The quarantine is in effect. After a restart, the scrubber finds the range again.
             tracing::warn!(path = %path.display(), %error, "quarantine not written");
         }
-        let is_gone = {
-            let state = self.inner.state.borrow();
-            state
-                .closed
-                .get(&base_offset)
-                .is_none_or(|segment| segment.id != segment_id)
-        };
-        if is_gone {
+        if !self.state().segments.has(base_offset, segment_id) {
             let _ = disk::remove_file(&path);
         }
         Ok(counts)
@@ -267,7 +249,7 @@ async fn verify(log: &Log, job: Verification, pace: &mut Pace) -> Result<Option<
         })
         .await;
         job = back;
-        log.inner.state.borrow().check_online()?;
+        log.state().check_online()?;
         match step {
             Ok(step) if step.is_done => return Ok(Some(job)),
             Ok(_) if log.is_paused(pace) => return Ok(None),
@@ -290,77 +272,94 @@ fn missing(these: &Quarantine, those: &Quarantine) -> u64 {
     missing.count() as u64
 }
 
-impl State {
-    /// The base offset of the first segment from `from` on that is due.
-    fn next_to_scrub(&self, from: Offset, now: Timestamp, interval_ms: i64) -> Option<Offset> {
-        let is_due =
-            |verified: Timestamp| !verified.is_some() || now.0.saturating_sub(verified.0) >= interval_ms;
-        let synced = self.flush.recovery_point();
-        let closed = self.closed.range(from..).find(|(base_offset, segment)| {
+/// The base offset of the first segment from `from` on that is due.
+fn next_to_scrub(
+    state: &State,
+    from: Offset,
+    now: Timestamp,
+    interval_ms: i64,
+    checked: Timestamp,
+) -> Option<Offset> {
+    let is_due = |verified: Timestamp| !verified.is_some() || now.0.saturating_sub(verified.0) >= interval_ms;
+    let synced = state.flush.recovery_point();
+    let closed = state
+        .segments
+        .closed()
+        .range(from..)
+        .find(|(base_offset, segment)| {
             // A compacted segment is verified once it has its final name.
             let is_in_place = segment.suffix == Suffix::Live;
-            is_due(segment.verified) && is_in_place && self.end_of_closed(**base_offset) <= synced
+            is_due(segment.verified) && is_in_place && state.segments.end_of(**base_offset) <= synced
         });
-        // A busy log closes its active segment before that is due, so the scrubber reads those bytes only once.
-        let active = self.active.segment.base_offset;
-        let is_active_due = self.integrity.is_replicated && is_due(self.active.checked);
-        let active = (is_active_due && active >= from).then_some(active);
-        closed.map(|(base_offset, _)| *base_offset).or(active)
-    }
+    // A busy log closes its active segment before that is due, so the scrubber reads those bytes only once.
+    let active = state.segments.active.base_offset;
+    let is_active_due = state.integrity.is_replicated() && is_due(checked);
+    let active = (is_active_due && active >= from).then_some(active);
+    closed.map(|(base_offset, _)| *base_offset).or(active)
+}
 
-    /// The id of the segment, and the job that verifies the batches in its file.
-    fn scrub_job(&self, base_offset: Offset) -> Option<(u64, Verification)> {
-        let (segment, end) = match self.closed.get(&base_offset) {
-            Some(segment) => (segment, self.end_of_closed(base_offset)),
-            None if base_offset == self.active.segment.base_offset => {
-                let unwritten = self.active.tail.first_unwritten_offset();
-                (&self.active.segment, unwritten.unwrap_or(self.end_offset))
-            }
-            None => return None,
-        };
-        let path = |kind| segment.path(&self.dir, kind);
-        let size_bytes = self.readable_bytes(base_offset);
-        let mut job = Verification::new(
-            path(FileKind::Log),
-            path(FileKind::OffsetIndex),
-            base_offset..end,
-            size_bytes,
-        );
-        if self.integrity.is_replicated && !planted::is(Bug::BatchEpochNotChecked) {
-            job.epochs = self.epochs.clone();
-        }
-        Some((segment.id, job))
+/// The id of the segment, and the job that verifies the batches in its file.
+fn scrub_job(state: &State, base_offset: Offset) -> Option<(u64, Verification)> {
+    let segment = state.segments.get(base_offset)?;
+    let unwritten = state
+        .tail()
+        .first_unwritten_offset()
+        .filter(|_| segment.id == state.segments.active.id);
+    let end = unwritten.unwrap_or(state.segments.end_of(base_offset));
+    let path = |kind| segment.path(kind);
+    let size_bytes = state.segments.readable_bytes(base_offset);
+    let mut job = Verification::new(
+        path(FileKind::Log),
+        path(FileKind::OffsetIndex),
+        base_offset..end,
+        size_bytes,
+    );
+    if state.integrity.is_replicated() && !planted::is(Bug::BatchEpochNotChecked) {
+        job.epochs = state.epochs.clone();
     }
+    Some((segment.id, job))
+}
 
-    /// The file of a segment could not be opened. Retention or compaction may have removed it meanwhile.
-    fn not_verified(&mut self, base_offset: Offset, segment_id: u64, now: Timestamp) {
-        // Readers that wait for the verification must go on.
-        match self.closed.get_mut(&base_offset) {
-            Some(segment) if segment.id == segment_id => segment.verified = now,
-            _ if self.active.segment.id == segment_id => {
-                self.integrity.active_verified = Some((segment_id, now))
-            }
-            _ => {}
-        }
-        self.fail_if_vanished(segment_id);
-    }
+/// The file of a segment could not be opened. Retention or compaction may have removed it meanwhile.
+fn not_verified(state: &mut State, base_offset: Offset, segment_id: u64, now: Timestamp) {
+    // Readers that wait for the verification must go on.
+    note_verified(state, base_offset, segment_id, now);
+    state.fail_if_vanished(base_offset, segment_id);
+}
 
-    fn tell(&self, segment: Offset, known: &Quarantine, found: &Quarantine, damage: Option<DamageAt>) {
-        let partition = &self.partition;
-        for range in found
-            .ranges()
-            .iter()
-            .filter(|range| !known.ranges().contains(range))
-        {
-            tracing::error!(%partition, %segment, ?range, ?damage,
+/// Returns whether the log still has the segment.
+fn note_verified(state: &mut State, base_offset: Offset, segment_id: u64, now: Timestamp) -> bool {
+    let Some(segment) = state
+        .segments
+        .get_mut(base_offset)
+        .filter(|segment| segment.id == segment_id)
+    else {
+        return false;
+    };
+    segment.verified = now;
+    true
+}
+
+fn log_changes(
+    partition: &str,
+    segment: Offset,
+    known: &Quarantine,
+    found: &Quarantine,
+    damage: Option<DamageAt>,
+) {
+    for range in found
+        .ranges()
+        .iter()
+        .filter(|range| !known.ranges().contains(range))
+    {
+        tracing::error!(%partition, %segment, ?range, ?damage,
                 "bytes on the disk are not what was written; the range is quarantined");
-        }
-        for range in known
-            .ranges()
-            .iter()
-            .filter(|range| !found.ranges().contains(range))
-        {
-            tracing::warn!(%partition, %segment, ?range, "quarantine lifted");
-        }
+    }
+    for range in known
+        .ranges()
+        .iter()
+        .filter(|range| !found.ranges().contains(range))
+    {
+        tracing::warn!(%partition, %segment, ?range, "quarantine lifted");
     }
 }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use reactor::{File, OpenMode, disk};
 
 use crate::batch::Batches;
-use crate::format::{BadRange, FileKind, relative};
+use crate::format::{BadRange, EpochCache, FileKind, relative};
 use crate::log::{DiskFault, Log, State};
 use crate::recovery::keep_damaged_bytes;
 use crate::segment::remove_indexes;
@@ -41,14 +41,52 @@ impl Patch {
     pub fn next_offset(&self) -> Offset {
         self.next_offset
     }
+
+    /// Advances the patch over the batches that continue it.
+    fn fit(&mut self, epochs: &EpochCache, records: &[u8]) -> PatchProgress {
+        let range = self.range;
+        let mut is_behind = false;
+        for batch in Batches::new(records) {
+            let Ok(batch) = batch else {
+                return PatchProgress::Mismatch;
+            };
+            is_behind = batch.base_offset() >= range.next_offset;
+            if is_behind {
+                break;
+            }
+            let end = self.position + batch.size_bytes() as u64;
+            let epoch = epochs.epoch_of(batch.base_offset());
+            // The offsets may be those of later segments that have vanished with their transaction indexes.
+            let may_grow = self.is_open_ended
+                && !batch.attributes().is_control()
+                && end <= i32::MAX as u64
+                && relative(self.base_offset, batch.last_offset()).is_some();
+            let fits = batch.base_offset() >= self.next_offset
+                && batch.next_offset() <= range.next_offset
+                && (end <= range.end || may_grow)
+                && epoch.is_none_or(|epoch| epoch == batch.leader_epoch());
+            if !fits {
+                return PatchProgress::Mismatch;
+            }
+            (self.position, self.next_offset) = (end, batch.next_offset());
+            if self.next_offset == range.next_offset {
+                break;
+            }
+        }
+        match is_behind || self.next_offset == range.next_offset {
+            false => PatchProgress::Incomplete,
+            true if self.position == range.end || self.is_open_ended => PatchProgress::Complete,
+            true => PatchProgress::Mismatch,
+        }
+    }
 }
 
 impl Log {
     /// Copies the bytes of all bad ranges into files `<first offset>.log.damaged`, for the operator. A repair goes on without them.
     pub async fn keep_bad_ranges(&self) {
         let (dir, quarantines) = {
-            let state = self.inner.state.borrow();
-            (state.dir.clone(), state.quarantines.clone())
+            let state = self.state();
+            (state.dir.clone(), state.segments.quarantines().clone())
         };
         reactor::background(move || {
             for (base_offset, quarantine) in &quarantines {
@@ -65,20 +103,21 @@ impl Log {
 
     /// The patch for the first bad range. `None` if only a truncation repairs the log.
     pub fn begin_patch(&self) -> Option<Patch> {
-        let (_, range) = self.inner.state.borrow().first_bad_range()?;
+        let start = self.local_start_offset();
+        let range = self.state().segments.first_bad_range(start)?;
         self.begin_patch_of(range)
     }
 
     /// The patch for one of [`Log::bad_ranges`].
     pub fn begin_patch_of(&self, range: BadRange) -> Option<Patch> {
-        let state = self.inner.state.borrow();
-        let mut quarantines = state.quarantines.iter();
+        let state = self.state();
+        let mut quarantines = state.segments.quarantines().iter();
         let (&base_offset, _) = quarantines.find(|(_, quarantine)| quarantine.ranges().contains(&range))?;
-        let segment = state.closed.get(&base_offset)?;
+        let segment = state.segments.closed().get(&base_offset)?;
         // The leader may have removed a tombstone of the gap, whose earlier value this log would keep.
         let is_compacted_gap = range.is_gap() && state.config.cleanup_policy.compact;
-        let is_possible = range.first_offset >= state.local_start
-            && !state.integrity.has_skipped_damage
+        let is_possible = range.first_offset >= state.offsets.local_start()
+            && state.integrity.allows_patch()
             && !is_compacted_gap;
         is_possible.then_some(Patch {
             base_offset,
@@ -95,12 +134,12 @@ impl Log {
     pub async fn write_patch(&self, patch: &mut Patch, records: Bytes) -> Result<PatchProgress, DiskFault> {
         let (from, dir) = (patch.position, self.dir());
         let progress = {
-            let mut state = self.inner.state.borrow_mut();
+            let mut state = self.state_mut();
             state.check_online()?;
-            if state.segment_id(patch.base_offset) != Some(patch.segment_id) {
+            if !state.segments.has(patch.base_offset, patch.segment_id) {
                 return Ok(PatchProgress::Complete); // retention has removed the segment
             }
-            let progress = state.fit(patch, &records);
+            let progress = patch.fit(&state.epochs, &records);
             if progress == PatchProgress::Complete
                 && patch.position == patch.range.position
                 && patch.range.is_gap()
@@ -119,59 +158,19 @@ impl Log {
         let base_offset = patch.base_offset;
         let written = reactor::background(move || write(&dir, base_offset, &fitting, from, new_size)).await;
         {
-            let mut state = self.inner.state.borrow_mut();
-            let segment = state.closed.get(&base_offset);
+            let mut state = self.state_mut();
+            let segment = state.segments.closed().get(&base_offset);
             let Some(segment) = segment.filter(|segment| segment.id == patch.segment_id) else {
                 return Ok(PatchProgress::Complete);
             };
             let size_bytes = new_size.filter(|_| written.is_ok()).unwrap_or(segment.size_bytes);
-            state.closed.rewritten(base_offset, size_bytes);
+            state.segments.note_rewritten(base_offset, size_bytes);
             written.map_err(|error| state.refuse("repair segment", error))?;
         }
         if is_complete {
             self.scrub_segment(base_offset, State::now()).await?;
         }
         Ok(progress)
-    }
-}
-
-impl State {
-    /// Advances the patch over the batches that continue it.
-    fn fit(&self, patch: &mut Patch, records: &[u8]) -> PatchProgress {
-        let range = patch.range;
-        let mut is_behind = false;
-        for batch in Batches::new(records) {
-            let Ok(batch) = batch else {
-                return PatchProgress::Mismatch;
-            };
-            is_behind = batch.base_offset() >= range.next_offset;
-            if is_behind {
-                break;
-            }
-            let end = patch.position + batch.size_bytes() as u64;
-            let epoch = self.epochs.epoch_of(batch.base_offset());
-            // The offsets may be those of later segments that have vanished with their transaction indexes.
-            let may_grow = patch.is_open_ended
-                && !batch.attributes().is_control()
-                && end <= i32::MAX as u64
-                && relative(patch.base_offset, batch.last_offset()).is_some();
-            let fits = batch.base_offset() >= patch.next_offset
-                && batch.next_offset() <= range.next_offset
-                && (end <= range.end || may_grow)
-                && epoch.is_none_or(|epoch| epoch == batch.leader_epoch());
-            if !fits {
-                return PatchProgress::Mismatch;
-            }
-            (patch.position, patch.next_offset) = (end, batch.next_offset());
-            if patch.next_offset == range.next_offset {
-                break;
-            }
-        }
-        match is_behind || patch.next_offset == range.next_offset {
-            false => PatchProgress::Incomplete,
-            true if patch.position == range.end || patch.is_open_ended => PatchProgress::Complete,
-            true => PatchProgress::Mismatch,
-        }
     }
 }
 

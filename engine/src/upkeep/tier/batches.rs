@@ -7,9 +7,8 @@ use std::path::Path;
 use bytes::Bytes;
 use reactor::File;
 
-use super::upload::LocalSegment;
 use crate::format::{CheckStart, DamageAt, Quarantine, SCAN_BYTES, ScanError, Window, check_segment};
-use crate::segment::floor_position;
+use crate::segment::{LocalSegment, floor_position};
 use types::{LeaderEpoch, Offset};
 
 /// The batches that are still to be read. `Send`: read them on a helper thread.

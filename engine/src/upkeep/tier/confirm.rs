@@ -8,18 +8,19 @@ use reactor::disk;
 use crate::format::{REMOTE_PART, RemoteFile, RemotePart};
 use crate::log::{DiskFault, Log};
 use crate::segment::{is_shortage, write_whole};
+use crate::upkeep::expiry::Expiry;
 use types::{Offset, Timestamp};
 
 impl Log {
-    /// The first offset that the disk has. From [`Log::start_offset`] up to here, a read gives [`ReadError::Remote`].
+    /// The first offset that the disk has. From [`Log::start_offset`] up to here, a read gives `ReadError::Remote`.
     pub fn local_start_offset(&self) -> Offset {
-        self.inner.state.borrow().local_start
+        self.state().offsets.local_start()
     }
 
     /// The last confirmation. Its totals may include records that are below the log start by now, and on a follower its end
     /// may be above the log end. `None`: nothing was confirmed, or the file was lost.
     pub fn remote_part(&self) -> Option<RemotePart> {
-        self.inner.state.borrow().tier.part
+        self.state().tier.part()
     }
 
     /// Records durably what a manifest or the leader has confirmed. Local retention may then delete segments below `part.end`.
@@ -31,20 +32,20 @@ impl Log {
     pub async fn confirm_remote(&self, part: RemotePart) -> Result<(), DiskFault> {
         self.wait_until(|state| !state.flush.is_truncating()).await;
         let (change, dir, file, lacks_epochs) = {
-            let mut state = self.inner.state.borrow_mut();
+            let mut state = self.state_mut();
             state.check_online()?;
-            if state.config.tiering.is_none() || state.tier.part == Some(part) {
+            if state.config.tiering.is_none() || state.tier.part() == Some(part) {
                 return Ok(());
             }
-            state.tier.change_count += 1;
-            let log_start = state.log_start;
-            let lacks_epochs = state.tier.part.is_none();
+            let change = state.tier.begin_change();
+            let log_start = state.offsets.log_start();
+            let lacks_epochs = state.tier.part().is_none();
             let file = RemoteFile { log_start, part };
-            (state.tier.change_count, state.dir.clone(), file, lacks_epochs)
+            (change, state.dir.clone(), file, lacks_epochs)
         };
         if lacks_epochs {
             // A small log has no file of epochs. Recovery could not rebuild those of deleted segments.
-            self.inner.state.borrow_mut().flush.require_epoch_file();
+            self.state_mut().flush.require_epoch_file();
             self.sync().await?;
         }
         let staged = dir.join(format!("{REMOTE_PART}.{change}.tmp"));
@@ -58,12 +59,12 @@ impl Log {
         };
         let synced = reactor::background(move || finish(&dir, &staged, renamed)).await;
         let is_latest = self.is_latest_change(change);
-        let mut state = self.inner.state.borrow_mut();
+        let mut state = self.state_mut();
         state.check_online()?;
         if is_latest {
             match synced {
                 Err(error) if !is_shortage(&error) => return Err(state.refuse("write ringlog-remote", error)),
-                _ => state.tier.part = Some(part),
+                _ => state.tier.confirm(Some(part)),
             }
         }
         Ok(())
@@ -75,13 +76,16 @@ impl Log {
     #[reactor::boxed(?Send)]
     pub async fn prepare_retention(&self, now: Timestamp) -> Result<(), DiskFault> {
         let lacks_part = {
-            let mut state = self.inner.state.borrow_mut();
-            let is_local = state.tier.part.is_none() && state.log_start == state.local_start;
+            let mut state = self.state_mut();
+            let is_local =
+                state.tier.part().is_none() && state.offsets.log_start() == state.offsets.local_start();
             let is_readable = state.is_in_service() && !state.flush.is_truncating();
-            let tiering = state.config.tiering.filter(|_| is_local && is_readable);
+            let is_due = state.config.tiering.is_some() && is_local && is_readable;
             // The retention itself reports a segment that cannot be read.
-            let expired = tiering.and_then(|tiering| state.expired_in_tiers(tiering, now).ok());
-            expired.is_some_and(|expired| !expired.base_offsets.is_empty())
+            is_due
+                && Expiry::of(&mut state)
+                    .expired(now)
+                    .is_ok_and(|expired| !expired.base_offsets.is_empty())
         };
         match lacks_part {
             true => self.confirm_remote(RemotePart::empty(Offset::ZERO)).await,
@@ -90,8 +94,8 @@ impl Log {
     }
 
     fn is_latest_change(&self, change: u64) -> bool {
-        let state = self.inner.state.borrow();
-        state.tier.change_count == change && state.is_in_service()
+        let state = self.state();
+        state.tier.is_latest(change) && state.is_in_service()
     }
 }
 

@@ -10,13 +10,9 @@
 //!
 //! | file | content |
 //! |---|---|
-//! | `remote_part` | what the bucket has, and the file that remembers it |
-//! | `confirm` | how the log learns that, and forgets it when tiered storage is switched off |
-//! | `expiry` | which segments the local limits remove, and which the whole log's limits remove |
+//! | `confirm` | how the log learns what the bucket has, and forgets it when tiered storage is switched off |
 //! | `upload`, `batches` | the next segment to upload |
-//! | `bootstrap` | a log that starts at the tiered end |
 
 pub(super) mod batches;
 mod confirm;
-mod expiry;
 pub(super) mod upload;

@@ -3,11 +3,13 @@
 //! A lookup is rare and not cheap. It reads the time index, the offset index, headers, and the records of one batch,
 //! which may be compressed.
 
-use super::read::ReadError;
-use super::state::State;
+use super::read_from::ReadFrom;
 use crate::batch::{Batch, BatchHeader, MAX_DECOMPRESSED_BYTES, Record};
-use crate::format::{BatchAt, FileKind, LargestTimestamp, SCAN_BYTES, ScanError, Window, time_index};
-use crate::segment::{ReadFrom, read_batch};
+use crate::format::{
+    BatchAt, FileKind, LargestTimestamp, SCAN_BYTES, ScanError, TimeEntry, Window, time_index,
+};
+use crate::segment::file::read_batch;
+use crate::segment::list::{LocalSegment, Segments};
 use types::{LeaderEpoch, Offset, Timestamp};
 
 /// A record found by time: its timestamp, its offset and its leader epoch.
@@ -18,53 +20,22 @@ pub struct TimestampOffset {
     pub leader_epoch: LeaderEpoch,
 }
 
-impl State {
-    /// The first record at or after the log start that is not earlier than `timestamp`.
-    pub(crate) fn offset_for_timestamp(
+/// One lookup. It reads the files, and the tail for batches whose direct write is in flight.
+pub(crate) struct TimeLookup<'s> {
+    pub(crate) segments: &'s mut Segments,
+    pub(crate) log_start: Offset,
+    /// The base offset of a segment in which the lookup has found an invalid batch.
+    pub(crate) damaged: Option<Offset>,
+}
+
+impl TimeLookup<'_> {
+    /// The first record from the log start on that is not earlier than `timestamp`.
+    pub(crate) fn find_timestamp(
         &mut self,
         timestamp: Timestamp,
-    ) -> Result<Option<TimestampOffset>, ReadError> {
-        self.check_online()?;
-        let found = self.settled().and_then(|()| self.find_timestamp(timestamp));
-        found.map_err(|error| self.read_error(self.log_start, error))
-    }
-
-    /// The first record with the greatest timestamp in the log.
-    pub(crate) fn offset_of_max_timestamp(&mut self) -> Result<Option<TimestampOffset>, ReadError> {
-        self.check_online()?;
-        let found = self.settled().and_then(|()| self.find_max_timestamp());
-        found.map_err(|error| self.read_error(self.log_start, error))
-    }
-
-    /// Writes the tail to the segment's file. The search reads the file, and the tail for batches whose direct write is
-    /// in flight.
-    fn settled(&mut self) -> Result<(), ScanError> {
-        Ok(self.settle()?)
-    }
-
-    /// The latest timestamp of a segment.
-    pub(crate) fn largest_of(&mut self, base_offset: Offset) -> Result<Option<LargestTimestamp>, ScanError> {
-        if base_offset == self.active.segment.base_offset {
-            return Ok(Some(self.active.index.largest()));
-        }
-        let interval_bytes = self.config.index_interval_bytes;
-        match self.closed.get_mut(&base_offset) {
-            Some(segment) => segment.largest(&self.dir, interval_bytes).map(Some),
-            None => Ok(None),
-        }
-    }
-
-    pub(crate) fn base_offsets(&self) -> Vec<Offset> {
-        self.closed
-            .keys()
-            .copied()
-            .chain([self.active.segment.base_offset])
-            .collect()
-    }
-
-    fn find_timestamp(&mut self, timestamp: Timestamp) -> Result<Option<TimestampOffset>, ScanError> {
-        for base_offset in self.base_offsets() {
-            let Some(largest) = self.largest_of(base_offset)? else {
+    ) -> Result<Option<TimestampOffset>, ScanError> {
+        for LocalSegment { base_offset, .. } in self.segments.list() {
+            let Some(largest) = self.segments.largest_of(base_offset)? else {
                 continue;
             };
             if largest.timestamp < timestamp {
@@ -96,10 +67,11 @@ impl State {
         })
     }
 
-    fn find_max_timestamp(&mut self) -> Result<Option<TimestampOffset>, ScanError> {
+    /// The first record with the greatest timestamp.
+    pub(crate) fn find_max_timestamp(&mut self) -> Result<Option<TimestampOffset>, ScanError> {
         let mut greatest: Option<(Offset, LargestTimestamp)> = None;
-        for base_offset in self.base_offsets() {
-            if let Some(largest) = self.largest_of(base_offset)?
+        for LocalSegment { base_offset, .. } in self.segments.list() {
+            if let Some(largest) = self.segments.largest_of(base_offset)?
                 && largest.timestamp.is_some()
                 && greatest.is_none_or(|(_, greatest)| largest.timestamp > greatest.timestamp)
             {
@@ -121,27 +93,26 @@ impl State {
     fn floor_by_time(&mut self, base_offset: Offset, timestamp: Timestamp) -> Result<Option<u32>, ScanError> {
         // An entry with exactly this timestamp may be after earlier records that also have it.
         let before = Timestamp(timestamp.0.saturating_sub(1));
-        let interval_bytes = self.config.index_interval_bytes;
-        if base_offset == self.active.segment.base_offset {
-            let entry = self.active.index.times.floor(before);
+        let interval_bytes = self.segments.index_interval_bytes;
+        if base_offset == self.segments.active.base_offset {
+            let entry = self.segments.active.index.times.floor(before);
             return self.active_time_floor(entry);
         }
-        let Some(segment) = self.closed.get_mut(&base_offset) else {
+        let Some(segment) = self.segments.get_mut(base_offset) else {
             return Ok(None);
         };
         if let Some(index) = &segment.unwritten_index {
             return Ok(index.times.floor(before).map(|entry| entry.relative_offset));
         }
-        let entry =
-            time_index::load(&segment.path(&self.dir, FileKind::TimeIndex)).map(|times| times.floor(before));
+        let entry = time_index::load(&segment.path(FileKind::TimeIndex)).map(|times| times.floor(before));
         let is_confirmed = match entry {
-            Ok(Some(entry)) => segment.confirms_time(&self.dir, interval_bytes, entry)?,
+            Ok(Some(entry)) => segment.confirms_time(interval_bytes, entry)?,
             Ok(None) => true,
             Err(_) => false,
         };
         let entry = match entry {
             Ok(entry) if is_confirmed => entry,
-            _ => segment.rebuild(&self.dir, interval_bytes)?.times.floor(before),
+            _ => segment.rebuild(interval_bytes)?.times.floor(before),
         };
         Ok(entry.map(|entry| entry.relative_offset))
     }
@@ -154,19 +125,19 @@ impl State {
         wanted_batch: impl Fn(&BatchAt) -> bool,
         wanted_record: impl Fn(&Record<'_>) -> bool,
     ) -> Result<Option<TimestampOffset>, ScanError> {
-        let quarantine = self.quarantines.get(&base_offset).cloned();
+        let quarantine = self.segments.quarantines().get(&base_offset).cloned();
         let place = match quarantine {
             Some(_) => None,
-            None => match self.locate_in(base_offset, from, ReadFrom::Disk)? {
+            None => match self.segments.locate_in(base_offset, from, ReadFrom::Disk)? {
                 Some(place) => Some(place.position),
                 None => return self.find_unwritten(base_offset, wanted_batch, wanted_record),
             },
         };
-        let size_bytes = self.readable_bytes(base_offset);
-        let Some((segment, dir)) = self.segment_mut(base_offset) else {
+        let size_bytes = self.segments.readable_bytes(base_offset);
+        let Some(segment) = self.segments.get_mut(base_offset) else {
             return Ok(None);
         };
-        let file = segment.file(dir)?;
+        let file = segment.file()?;
         // In a segment with bad ranges, search only the good ones.
         let stretches = match quarantine {
             Some(quarantine) => quarantine.stretches(size_bytes),
@@ -177,8 +148,8 @@ impl State {
             let mut position = stretch.start;
             while let Some(found) = window.find(position, &wanted_batch)? {
                 let bytes = read_batch(&file, &found)?;
-                let record =
-                    find_in_batch(&bytes, &wanted_record).inspect_err(|_| self.suspect(base_offset))?;
+                let record = find_in_batch(&bytes, &wanted_record)
+                    .inspect_err(|_| self.damaged = Some(base_offset))?;
                 if let Some(record) = record {
                     return Ok(Some(record));
                 }
@@ -195,11 +166,11 @@ impl State {
         wanted_batch: impl Fn(&BatchAt) -> bool,
         wanted_record: impl Fn(&Record<'_>) -> bool,
     ) -> Result<Option<TimestampOffset>, ScanError> {
-        if base_offset != self.active.segment.base_offset {
+        if base_offset != self.segments.active.base_offset {
             return Ok(None);
         }
-        let mut position = self.active.tail.written();
-        for (_, _, bytes) in self.active.tail.unwritten_batches() {
+        let mut position = self.segments.active.tail.written();
+        for (_, _, bytes) in self.segments.active.tail.unwritten_batches() {
             let size_bytes = bytes.len() as u64;
             let found = BatchHeader::peek(bytes).map(|header| BatchAt {
                 position,
@@ -214,6 +185,32 @@ impl State {
             position += size_bytes;
         }
         Ok(None)
+    }
+
+    /// Checks an entry of the active segment's time index against the batches. Returns the relative offset at
+    /// which the search begins.
+    fn active_time_floor(&mut self, entry: Option<TimeEntry>) -> Result<Option<u32>, ScanError> {
+        let Some(entry) = entry else { return Ok(None) };
+        let base_offset = self.segments.active.base_offset;
+        let offset = base_offset.saturating_add(entry.relative_offset.into());
+        let unwritten = self.segments.active.tail.first_unwritten_offset();
+        if unwritten.is_some_and(|unwritten| offset >= unwritten) {
+            return Ok(Some(entry.relative_offset));
+        }
+        let Some(place) = self.segments.locate_in(base_offset, offset, ReadFrom::Disk)? else {
+            return Ok(None);
+        };
+        let end = self.segments.active.tail.written();
+        let mut is_confirmed = false;
+        self.segments
+            .active
+            .segment
+            .find_from(place.position, end, ReadFrom::Disk, |batch| {
+                is_confirmed =
+                    batch.header.base_offset() <= offset && batch.header.max_timestamp() == entry.timestamp;
+                true
+            })?;
+        Ok(is_confirmed.then_some(entry.relative_offset))
     }
 }
 

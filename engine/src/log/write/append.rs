@@ -3,17 +3,23 @@
 //! Cost of a batch: one hash lookup if it has a producer id, one copy into the journal's group, and a share of a later
 //! write to the segment. Every `index.interval.bytes`, two pushes to a vector come on top. A large batch is not copied
 //! for the journal. Without a journal, the batch costs a `pwrite` of the buffer it arrived in. Appending does not sync;
-//! see `super::commit`.
+//! see `commit`.
 
 use std::io;
+use std::sync::Arc;
 
 use bytes::BytesMut;
 use thiserror::Error;
 
-use super::fault::DiskFault;
-use super::state::State;
-use crate::batch::{Batch, BatchInfo, Origin, TimestampType, assign, set_log_append_time, set_max_timestamp};
+use crate::batch::{
+    self, Batch, BatchError, BatchInfo, InnerCheck, Limits, Origin, TimestampRule, TimestampType, assign,
+    set_log_append_time, set_max_timestamp,
+};
 use crate::format::{AbortedTransaction, coordinator_epoch, transaction_index};
+use crate::journal::Backlog;
+use crate::log::handle::Log;
+use crate::log::health::DiskFault;
+use crate::log::state::State;
 use crate::planted::{self, Bug};
 use crate::producers::{ProducerBatch, ProducerError, Verdict};
 use crate::segment::{is_disk_failure, is_disk_full};
@@ -42,7 +48,7 @@ pub struct Appended {
 }
 
 impl Appended {
-    /// Offset to [`super::Log::commit`] before the producer is answered. Duplicates need it too: the first copy may not
+    /// Offset to [`Log::commit`] before the producer is answered. Duplicates need it too: the first copy may not
     /// be on the disk yet.
     pub fn commit_offset(&self) -> Offset {
         if self.duplicate && planted::is(Bug::DuplicateNotCommitted) {
@@ -59,25 +65,25 @@ pub enum AppendError {
     Offline(#[from] DiskFault),
     #[error("{partition} at offset {offset}: {source}")]
     Producer {
-        partition: std::sync::Arc<str>,
+        partition: Arc<str>,
         offset: Offset,
         source: ProducerError,
     },
     #[error("{partition}: batch of {size_bytes} bytes, a segment holds {segment_bytes}")]
     LargerThanSegment {
-        partition: std::sync::Arc<str>,
+        partition: Arc<str>,
         size_bytes: u64,
         segment_bytes: u64,
     },
     #[error("{partition}: batch has base offset {found}, expected at least {expected}")]
     UnexpectedOffset {
-        partition: std::sync::Arc<str>,
+        partition: Arc<str>,
         expected: Offset,
         found: Offset,
     },
     #[error("{partition} at offset {offset}: leader epoch {found}, the log has {expected}")]
     StaleEpoch {
-        partition: std::sync::Arc<str>,
+        partition: Arc<str>,
         offset: Offset,
         expected: LeaderEpoch,
         found: LeaderEpoch,
@@ -87,7 +93,7 @@ pub enum AppendError {
         "{partition} at offset {offset}: the source's leader epoch {found} has reached the mirror's, {own}"
     )]
     EpochAhead {
-        partition: std::sync::Arc<str>,
+        partition: Arc<str>,
         offset: Offset,
         own: LeaderEpoch,
         found: LeaderEpoch,
@@ -95,7 +101,7 @@ pub enum AppendError {
     /// Retriable. Reads and deletes still work, and appends work again once there is room.
     #[error("{partition} at offset {offset}: no space left for {size_bytes} bytes")]
     DiskFull {
-        partition: std::sync::Arc<str>,
+        partition: Arc<str>,
         offset: Offset,
         size_bytes: u64,
     },
@@ -103,19 +109,128 @@ pub enum AppendError {
     /// readable.
     #[error("{partition} at offset {offset}: {operation}: {source}")]
     Refused {
-        partition: std::sync::Arc<str>,
+        partition: Arc<str>,
         offset: Offset,
         operation: &'static str,
-        source: std::sync::Arc<io::Error>,
+        source: Arc<io::Error>,
     },
 }
 
+/// A follower only checks that a batch is intact. The topic's limits may have changed since the leader accepted it.
+const REPLICATED: Limits = Limits {
+    max_batch_bytes: usize::MAX,
+    max_decompressed_bytes: batch::MAX_DECOMPRESSED_BYTES,
+    max_records: i32::MAX,
+    require_keys: false,
+    timestamp: TimestampRule::ANY,
+    origin: Origin::Replication,
+    inner: InnerCheck::HeaderOnly,
+};
+
+/// Why a follower did not append a batch of its leader.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum FollowerAppendError {
+    /// The batch was damaged in transit or on the leader's disk.
+    #[error(transparent)]
+    Batch(#[from] BatchError),
+    #[error(transparent)]
+    Append(#[from] AppendError),
+}
+
+impl Log {
+    /// Appends one validated batch at the end and returns its place. Synchronous: records have the order of the calls.
+    /// Changes the bytes in place: offset, epoch, and timestamps if `message.timestamp.type` asks for it.
+    ///
+    /// The batch is not durable yet; see [`Log::commit`].
+    pub fn append(
+        &self,
+        batch: BytesMut,
+        info: &BatchInfo,
+        context: &AppendContext,
+    ) -> Result<Appended, AppendError> {
+        let mut wants_sync = false;
+        let appended = self.state_mut().append(batch, info, context, &mut wants_sync);
+        self.inner.switch_if_due();
+        let appended = appended?;
+        let (is_flush_due, is_cached) = {
+            let mut state = self.state_mut();
+            state.tell_journal(&self.inner);
+            let unsynced = state.end_offset().0 - state.flush.recovery_point().0;
+            let is_flush_due =
+                wants_sync || unsynced >= state.config.flush_messages || state.flush.has_many_closed();
+            (is_flush_due, state.recent.has_unreported())
+        };
+        if is_cached {
+            self.inner.report_cached();
+        }
+        if is_flush_due {
+            self.request_flush();
+        }
+        Ok(appended)
+    }
+
+    /// Appends one batch with the offsets, epoch and bytes that the leader has. Offsets before it may be missing, where
+    /// compaction removed records of the leader.
+    pub fn append_as_follower(
+        &self,
+        batch: BytesMut,
+        now: Timestamp,
+    ) -> Result<Appended, FollowerAppendError> {
+        let mut info = batch::validate(&batch, &REPLICATED)?;
+        if planted::is(Bug::ProducersNotFollowed) {
+            info.producer = None;
+        }
+        let context = AppendContext {
+            leader_epoch: LeaderEpoch::NONE,
+            origin: Origin::Replication,
+            now,
+        };
+        Ok(self.append(batch, &info, &context)?)
+    }
+
+    /// Whether a producer's batch may be appended without [`Log::admitted`].
+    #[inline]
+    pub fn admits_at_once(&self) -> bool {
+        let state = self.state();
+        state.journal.as_ref().is_none_or(|port| port.admits_at_once())
+    }
+
+    /// Waits until the disk has room in its queue for a batch of this connection. Its batches get their turns in the order of the first
+    /// polls, over all logs of this shard in the directory. The result is that of [`Log::backlog`].
+    pub async fn admitted(&self, connection: u64, batch_bytes: usize) -> Backlog {
+        let (port, needs_sync) = {
+            let state = self.state();
+            (
+                state.journal.as_deref().cloned(),
+                !state.is_content_with_page_cache(),
+            )
+        };
+        match port.filter(|port| needs_sync || port.has_waiting_batches(connection)) {
+            Some(port) => port.admitted(connection, batch_bytes).await,
+            None => Backlog::default(),
+        }
+    }
+
+    /// Counts a batch for [`Log::admitted`], unless the page cache suffices for it. Keep the result until the batch's commit has ended.
+    #[inline]
+    pub fn backlog(&self, batch_bytes: usize) -> Backlog {
+        let state = self.state();
+        let port = state
+            .journal
+            .as_ref()
+            .filter(|_| !state.is_content_with_page_cache());
+        port.map(|port| port.backlog(batch_bytes)).unwrap_or_default()
+    }
+}
+
 impl State {
-    pub(crate) fn append(
+    /// Sets `wants_sync` if the tail has enough bytes for a direct write.
+    fn append(
         &mut self,
         batch: BytesMut,
         info: &BatchInfo,
         context: &AppendContext,
+        wants_sync: &mut bool,
     ) -> Result<Appended, AppendError> {
         let mut buffer = batch;
         let batch = &mut buffer[..];
@@ -155,7 +270,7 @@ impl State {
             assign(batch, base_offset, leader_epoch);
         }
         if context.origin == Origin::Client {
-            self.check_room(size_bytes)?;
+            self.check_free_space(size_bytes)?;
         }
         self.roll_for(base_offset, last_offset, max_timestamp, size_bytes, context.now)
             .map_err(|error| self.append_failed("create segment", error, size_bytes))?;
@@ -167,46 +282,36 @@ impl State {
             self.note_aborted(aborted)
                 .map_err(|error| self.append_failed("write transaction index", error, size_bytes))?;
         }
-        self.readers
-            .note_append(context.origin, self.end_offset, reactor::now);
-        let position = self.active.segment.size_bytes;
+        self.recent
+            .readers
+            .note_append(context.origin, self.end_offset(), reactor::now);
         let stored = self.store(buffer.freeze(), base_offset, last_offset.next());
         if stored.is_err()
             && aborted.is_some()
-            && let Err(error) = self.take_back_aborted()
+            && let Err(error) = self.transactions.pop(&self.segments)
         {
             return Err(self.fail("take back from transaction index", error).into());
         }
-        let sequence = stored?;
-        self.active.segment.size_bytes += size_bytes;
-        if sequence.is_none() || self.is_large(size_bytes as usize) {
-            self.active.large_bytes += size_bytes;
-        }
-        self.active.index.push(
-            self.config.index_interval_bytes,
-            position,
-            size_bytes,
-            last_offset,
-            max_timestamp,
-        );
-        self.end_offset = last_offset.next();
+        let stored = stored?;
+        self.segments.note_append(size_bytes, last_offset, max_timestamp);
         if !planted::is(Bug::EpochsNotFollowed) && self.epochs.assign(leader_epoch, base_offset) {
             self.flush.epochs_changed();
         }
         self.record_producer(marker, info, base_offset, last_offset, max_timestamp, context.now);
         self.flush.note_append(context.now);
-        match sequence {
-            Some(sequence) => self.follow_ups.is_newly_dirty |= self.flush.note_journaled(sequence),
-            None => self.flush.note_unjournaled(self.end_offset),
+        *wants_sync = stored.wants_sync;
+        match stored.sequence {
+            Some(sequence) => self.flush.note_journaled(sequence),
+            None => self.flush.note_unjournaled(self.end_offset()),
         }
         if self.is_content_with_page_cache() {
-            self.flush.note_committed(self.end_offset);
+            self.flush.note_committed(self.end_offset());
         }
         Ok(Appended {
             base_offset,
             last_offset,
             log_append_time,
-            log_start_offset: self.log_start,
+            log_start_offset: self.offsets.log_start(),
             duplicate: false,
         })
     }
@@ -215,12 +320,12 @@ impl State {
     fn place(&self, batch: &[u8], context: &AppendContext) -> Result<(Offset, LeaderEpoch), AppendError> {
         let (base_offset, leader_epoch) = match (context.origin, Batch::only(batch)) {
             (Origin::Replication, Ok(batch)) => (batch.base_offset(), batch.leader_epoch()),
-            _ => (self.end_offset, context.leader_epoch),
+            _ => (self.end_offset(), context.leader_epoch),
         };
-        if base_offset < self.end_offset {
+        if base_offset < self.end_offset() {
             return Err(AppendError::UnexpectedOffset {
                 partition: self.partition.clone(),
-                expected: self.end_offset,
+                expected: self.end_offset(),
                 found: base_offset,
             });
         }
@@ -254,7 +359,7 @@ impl State {
                 TimestampType::CreateTime => Timestamp::NONE,
                 TimestampType::LogAppendTime => timestamp,
             },
-            log_start_offset: self.log_start,
+            log_start_offset: self.offsets.log_start(),
             duplicate: true,
         };
         match self
@@ -341,17 +446,29 @@ impl State {
         }
         AppendError::Refused {
             partition: self.partition.clone(),
-            offset: self.end_offset,
+            offset: self.end_offset(),
             operation,
-            source: std::sync::Arc::new(error),
+            source: Arc::new(error),
         }
     }
 
     pub(super) fn disk_full(&self, size_bytes: u64) -> AppendError {
         AppendError::DiskFull {
             partition: self.partition.clone(),
-            offset: self.end_offset,
+            offset: self.end_offset(),
             size_bytes,
         }
+    }
+
+    /// Writes the entry of an aborted transaction, and hands its file to the next sync.
+    fn note_aborted(&mut self, aborted: &AbortedTransaction) -> io::Result<()> {
+        let (path, is_new) = self.transactions.push(&self.segments, aborted)?;
+        if is_new {
+            self.flush.directory_changed();
+        }
+        if !planted::is(Bug::TransactionIndexNotSynced) {
+            self.flush.derived_written(path);
+        }
+        Ok(())
     }
 }

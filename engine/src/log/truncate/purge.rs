@@ -1,28 +1,25 @@
 //! Keeps a follower's copy in step with the [purges](Purge) of its leader.
 
-use reactor::disk;
-
-use super::fault::DiskFault;
-use super::handle::Log;
-use super::state::State;
-use super::truncate::TruncateError;
+use super::TruncateError;
+use crate::log::handle::Log;
+use crate::log::health::DiskFault;
 use crate::recovery::Purge;
 use types::Offset;
 
 impl Log {
     /// The last purge of this log, or of the log from which it was copied.
     pub fn last_purge(&self) -> Option<Purge> {
-        self.inner.state.borrow().last_purge()
+        self.state().integrity.flag_files.last_purge()
     }
 
     /// The last purge, if a replica that ends at `end` may have missed records by it. That replica lacks committed records, so it is
     /// not in sync and may give up its log.
     #[inline]
     pub fn purge_beyond(&self, end: Offset) -> Option<Purge> {
-        let state = self.inner.state.borrow();
-        let purge = state.last_purge()?;
+        let state = self.state();
+        let purge = state.integrity.flag_files.last_purge()?;
         // A truncation after an unclean election leaves the purge beyond the end of the log.
-        (end < purge.below.min(state.high_watermark)).then_some(purge)
+        (end < purge.below.min(state.offsets.high_watermark())).then_some(purge)
     }
 
     /// [`Log::start_over`] for a copy of a log with this purge. The old records go first: beside the new file, they would pass for a
@@ -39,7 +36,7 @@ impl Log {
     /// truncated before it. If this opens other transactions, the next response starts the log over.
     #[reactor::boxed(?Send)]
     pub async fn continue_after(&self, mut purge: Purge) -> Result<Offset, TruncateError> {
-        let first_open = self.inner.state.borrow().producers.first_open_transaction();
+        let first_open = self.state().producers.first_open_transaction();
         let is_new = self.last_purge().is_none_or(|own| own.id != purge.id);
         if let Some(first_open) = first_open.filter(|_| is_new) {
             self.truncate(first_open.max(self.local_start_offset())).await?;
@@ -65,43 +62,15 @@ impl Log {
     /// After a failure, the leader's next response has the same purge again. The earlier files must be gone before the next append:
     /// after a crash, their higher offset would vouch for records that it does not cover.
     async fn store_purge(&self, purge: Purge) -> Result<(), DiskFault> {
-        let (dir, earlier) = (
-            self.dir(),
-            self.inner.state.borrow().integrity.flag_files.purges.clone(),
-        );
-        let stored = reactor::background(move || {
-            purge.store(&dir)?;
-            for earlier in earlier.into_iter().filter(|earlier| *earlier != purge) {
-                disk::remove_if_present(&earlier.path(&dir))?;
-            }
-            disk::sync_dir(&dir)
-        })
-        .await;
-        let mut state = self.inner.state.borrow_mut();
+        let write = self
+            .state()
+            .integrity
+            .flag_files
+            .purge_writer(self.dir().into(), purge);
+        let stored = reactor::background(write).await;
+        let mut state = self.state_mut();
         stored.map_err(|error| state.refuse("store purge", error))?;
-        state.integrity.flag_files.purges = vec![purge];
+        state.integrity.flag_files.note_purge(purge);
         Ok(())
-    }
-}
-
-impl State {
-    /// A crash can leave several files, in an unknown order. Together they count as a new purge.
-    #[inline]
-    pub(crate) fn last_purge(&self) -> Option<Purge> {
-        let purges = self.integrity.flag_files.purges.iter().copied();
-        purges.reduce(|one, other| Purge {
-            below: one.below.max(other.below),
-            id: one.id.wrapping_add(other.id),
-        })
-    }
-
-    /// Call it after [`Purge::store`], for a compaction of this log. Its offset is not below those of earlier purges.
-    pub(crate) fn replace_purge(&mut self, purge: Purge) {
-        for earlier in std::mem::replace(&mut self.integrity.flag_files.purges, vec![purge]) {
-            if earlier != purge {
-                // A file that stays costs at most one needless copy.
-                let _best_effort = disk::remove_file(&earlier.path(&self.dir));
-            }
-        }
     }
 }

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use super::data_directory::{DirectoryError, write};
+use crate::directory::data_directory::{DirectoryError, write};
 
-pub(super) const FILE: &str = ".kafka_cleanshutdown";
+pub(crate) const FILE: &str = ".kafka_cleanshutdown";
 
-pub(super) fn mark(log_dir: &Path, broker_epoch: i64) -> Result<(), DirectoryError> {
+pub(crate) fn mark(log_dir: &Path, broker_epoch: i64) -> Result<(), DirectoryError> {
     write(&log_dir.join(FILE), encode(broker_epoch).as_bytes())
 }
 
@@ -17,7 +17,7 @@ fn encode(broker_epoch: i64) -> String {
 
 /// The broker epoch, if the file has one. Older versions of Kafka write an empty file, which also marks a clean
 /// shutdown.
-pub(super) fn broker_epoch(bytes: &[u8]) -> Option<i64> {
+pub(crate) fn broker_epoch(bytes: &[u8]) -> Option<i64> {
     let text = std::str::from_utf8(bytes).ok()?;
     let (_, value) = text.split_once("\"brokerEpoch\"")?;
     let value = value.trim_start().strip_prefix(':')?.trim_start();

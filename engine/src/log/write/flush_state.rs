@@ -1,4 +1,4 @@
-//! Tracks the data of a log that is not on the disk yet, and the work of the next sync. [`super::commit`] uses this
+//! Tracks the data of a log that is not on the disk yet, and the work of the next sync. `commit` and `sync` use this
 //! state, which does no I/O and reads no clock.
 
 use std::ops::Range;
@@ -35,17 +35,11 @@ pub(crate) struct FlushState {
     oldest_sequence: Option<u64>,
     /// Sequence of the write that holds the oldest append since the running sync began.
     oldest_since_sync: Option<u64>,
-    /// The journal's checkpoint has this log on its list.
-    is_known_dirty: bool,
     /// Number of truncations.
     truncations: u64,
     /// Highest offset for which a sync was requested.
     wanted: Offset,
-    is_running: bool,
-    /// The running sync is part of a checkpoint, and ends together with those of other logs.
-    is_in_checkpoint: bool,
-    /// The files are being truncated, and are read again afterwards. Implies `is_running`.
-    is_truncating: bool,
+    activity: Activity,
     /// When the oldest unsynced batch was appended.
     dirty_since: Option<Timestamp>,
     /// Bounded by the segments rolled during one sync.
@@ -65,6 +59,19 @@ pub(crate) struct FlushState {
     is_asked_again: bool,
     /// The offsets of the active segment when the derived files of a close were written.
     close_prepared: Option<Range<Offset>>,
+}
+
+/// The work that has the log's files. No other work begins meanwhile.
+#[derive(Copy, Clone, Debug, Default, PartialEq, Eq)]
+enum Activity {
+    #[default]
+    Idle,
+    /// A sync of this log alone, or its rescue.
+    OwnSync,
+    /// A sync that ends together with those of other logs.
+    Checkpoint,
+    /// The files are being truncated, and are read again afterwards.
+    Truncation,
 }
 
 impl FlushState {
@@ -90,7 +97,7 @@ impl FlushState {
     }
 
     /// The recovery point, if it has risen since the last call.
-    pub(crate) fn take_new_recovery_point(&mut self) -> Option<Offset> {
+    pub(super) fn take_new_recovery_point(&mut self) -> Option<Offset> {
         let before = std::mem::replace(&mut self.journaled_recovery_point, self.recovery_point);
         (self.recovery_point > before).then_some(self.recovery_point)
     }
@@ -112,40 +119,35 @@ impl FlushState {
     }
 
     /// Records an append that only the segment has.
-    pub(crate) fn note_unjournaled(&mut self, end_offset: Offset) {
+    pub(super) fn note_unjournaled(&mut self, end_offset: Offset) {
         self.unjournaled_end = end_offset;
     }
 
-    /// Records an append in the journal's write of this sequence. Returns whether the journal must add this log to its
-    /// list.
-    pub(crate) fn note_journaled(&mut self, sequence: u64) -> bool {
+    /// Records an append in the journal's write of this sequence.
+    pub(super) fn note_journaled(&mut self, sequence: u64) {
         self.batch_sequence = Some(sequence);
-        self.note_entry(sequence)
+        self.note_entry(sequence);
     }
 
-    fn note_entry(&mut self, sequence: u64) -> bool {
+    fn note_entry(&mut self, sequence: u64) {
         self.sequence = sequence;
         self.oldest_sequence.get_or_insert(sequence);
-        if self.is_running {
+        if self.is_running() {
             self.oldest_since_sync.get_or_insert(sequence);
         }
-        !std::mem::replace(&mut self.is_known_dirty, true)
     }
 
-    /// FlagFiles a receipt in the journal that covers all appends below `end_offset`. Returns whether the journal
-    /// must add this log to its list.
-    pub(crate) fn note_receipt(&mut self, sequence: u64, end_offset: Offset) -> bool {
+    /// FlagFiles a receipt in the journal that covers all appends below `end_offset`.
+    pub(super) fn note_receipt(&mut self, sequence: u64, end_offset: Offset) {
         self.receipted = (end_offset, sequence);
-        self.note_entry(sequence)
+        self.note_entry(sequence);
     }
 
-    /// Returns whether the journal must add this log to its list.
-    pub(crate) fn note_close_prepared(&mut self, active: Range<Offset>) -> bool {
+    pub(crate) fn note_close_prepared(&mut self, active: Range<Offset>) {
         self.close_prepared = Some(active);
-        !std::mem::replace(&mut self.is_known_dirty, true)
     }
 
-    pub(crate) fn has_unsynced_close(&self) -> bool {
+    pub(super) fn has_unsynced_close(&self) -> bool {
         self.close_prepared.is_some() && !self.derived.is_empty()
     }
 
@@ -154,12 +156,8 @@ impl FlushState {
         self.is_clean(active.end) && self.close_prepared == Some(active)
     }
 
-    pub(crate) fn note_clean(&mut self) {
-        self.is_known_dirty = false;
-    }
-
     /// Everything below `up_to` is as durable as the topic asks for.
-    pub(crate) fn note_committed(&mut self, up_to: Offset) {
+    pub(super) fn note_committed(&mut self, up_to: Offset) {
         self.committed = self.committed.max(up_to);
     }
 
@@ -172,7 +170,6 @@ impl FlushState {
     /// Keeps the counters that outlive a truncation. `before` is the state before it.
     pub(crate) fn note_cut_from(&mut self, before: &FlushState) {
         self.truncations = before.truncations + 1;
-        self.is_known_dirty = before.is_known_dirty;
         self.sequence = before.sequence;
     }
 
@@ -181,24 +178,27 @@ impl FlushState {
         self.recovery_point = Offset::ZERO;
     }
 
-    /// Keeps syncs and checkpoints away while the files are changed.
-    pub(crate) fn set_running(&mut self, is_running: bool) {
-        self.is_running = is_running;
+    /// Returns whether the log was idle, so that the caller must run the sync.
+    fn start(&mut self) -> bool {
+        let was_idle = !self.is_running();
+        if was_idle {
+            self.activity = Activity::OwnSync;
+        }
+        was_idle
     }
 
     /// Keeps everybody away from the files. A sync that is requested meanwhile does not begin.
     pub(crate) fn begin_truncation(&mut self) {
-        self.is_running = true;
-        self.is_truncating = true;
+        self.activity = Activity::Truncation;
     }
 
-    pub(crate) fn end_truncation(&mut self) {
-        self.is_running = false;
-        self.is_truncating = false;
+    /// A truncation or a rescue has ended.
+    pub(crate) fn end_exclusive(&mut self) {
+        self.activity = Activity::Idle;
     }
 
     pub(crate) fn is_truncating(&self) -> bool {
-        self.is_truncating
+        self.activity == Activity::Truncation
     }
 
     pub(crate) fn epochs_changed(&mut self) {
@@ -212,7 +212,7 @@ impl FlushState {
 
     /// Whether the disk may still have a withdrawn epoch. It has none once the epochs are written and no sync runs.
     pub(crate) fn may_have_withdrawn_epoch(&mut self) -> bool {
-        self.has_withdrawn_epoch &= self.are_epochs_dirty || self.is_running;
+        self.has_withdrawn_epoch &= self.are_epochs_dirty || self.is_running();
         self.has_withdrawn_epoch
     }
 
@@ -258,12 +258,12 @@ impl FlushState {
         }
     }
 
-    pub(crate) fn segment_closed(&mut self, closed: ClosedSync) {
+    pub(super) fn segment_closed(&mut self, closed: ClosedSync) {
         self.closed.push(closed);
     }
 
     /// Whether a sync is due because of the closed segments. Each keeps a descriptor until it is synced.
-    pub(crate) fn has_many_closed(&self) -> bool {
+    pub(super) fn has_many_closed(&self) -> bool {
         /// A guess. Only tiny segments, or timestamps that jump, roll this often between two checkpoints.
         const CLOSED_MAX: usize = 32;
         self.closed.len() >= CLOSED_MAX
@@ -274,21 +274,21 @@ impl FlushState {
     }
 
     pub(crate) fn is_running(&self) -> bool {
-        self.is_running
+        self.activity != Activity::Idle
     }
 
-    pub(crate) fn note_checkpoint(&mut self) {
-        self.is_in_checkpoint = true;
+    pub(super) fn note_checkpoint(&mut self) {
+        self.activity = Activity::Checkpoint;
     }
 
     pub(crate) fn is_in_checkpoint(&self) -> bool {
-        self.is_in_checkpoint
+        self.activity == Activity::Checkpoint
     }
 
     /// Everything is on the disk, and no sync is running.
     pub(crate) fn is_clean(&self, end_offset: Offset) -> bool {
         self.recovery_point == end_offset
-            && !self.is_running
+            && !self.is_running()
             && self.closed.is_empty()
             && self.derived.is_empty()
             && !self.is_directory_dirty
@@ -301,36 +301,36 @@ impl FlushState {
     }
 
     /// Makes sure that a sync covers `up_to`. Returns whether the caller must start one.
-    pub(crate) fn want(&mut self, up_to: Offset, end_offset: Offset) -> bool {
+    pub(super) fn want(&mut self, up_to: Offset, end_offset: Offset) -> bool {
         let wants_files = up_to == end_offset && (self.is_directory_dirty || self.are_epochs_dirty);
         if self.recovery_point >= up_to && !wants_files {
             return false;
         }
         self.wanted = self.wanted.max(up_to);
         self.is_asked_again |= wants_files;
-        !std::mem::replace(&mut self.is_running, true)
+        self.start()
     }
 
     /// Makes sure that a receipt or a sync closes the gap. Returns whether the caller must start the task for that.
-    pub(crate) fn want_no_gap(&mut self) -> bool {
+    pub(super) fn want_no_gap(&mut self) -> bool {
         self.is_gap_awaited = true;
-        !std::mem::replace(&mut self.is_running, true)
+        self.start()
     }
 
     /// Asks for a sync that begins after this call. Returns whether the caller must start it.
-    pub(crate) fn want_again(&mut self) -> bool {
+    pub(super) fn want_again(&mut self) -> bool {
         self.is_asked_again = true;
-        !std::mem::replace(&mut self.is_running, true)
+        self.start()
     }
 
     /// Whether somebody waits for more than a receipt.
-    pub(crate) fn wants_sync(&self) -> bool {
+    pub(super) fn wants_sync(&self) -> bool {
         self.recovery_point < self.wanted || self.is_asked_again
     }
 
     /// Begins a sync. Returns everything that it must write.
     pub(crate) fn begin(&mut self) -> Taken {
-        self.is_running = true;
+        self.start();
         self.dirty_since = None;
         self.is_asked_again = false;
         self.oldest_since_sync = None;
@@ -350,7 +350,7 @@ impl FlushState {
 
     /// A sync stopped early, but nothing is lost: the next one writes the same files. There must be a next one, because
     /// a caller may wait for the directory or the epochs, not only for records.
-    pub(crate) fn give_back(&mut self, taken: Taken) {
+    pub(super) fn give_back(&mut self, taken: Taken) {
         let Taken {
             mut closed,
             mut derived,
@@ -378,17 +378,20 @@ impl FlushState {
 
     /// Ends a sync. Returns true if no other sync is wanted.
     pub(crate) fn end(&mut self, is_online: bool) -> bool {
-        self.is_in_checkpoint = false;
         self.is_gap_awaited &= self.has_gap();
         let has_all = !self.wants_sync() && !self.is_gap_awaited;
         let is_done = !is_online || has_all;
-        self.is_running = !is_done;
+        self.activity = if is_done {
+            Activity::Idle
+        } else {
+            Activity::OwnSync
+        };
         is_done
     }
 
     /// Defers writing the epochs of a small log that has only one epoch and no epoch checkpoint. A start without the
     /// file reads the batch headers instead. Once the file exists, it must not fall behind.
-    pub(crate) fn let_epochs_wait(&mut self, epochs: &EpochCache, log_bytes: u64) {
+    pub(super) fn let_epochs_wait(&mut self, epochs: &EpochCache, log_bytes: u64) {
         if may_epochs_wait(epochs, log_bytes, self.has_epoch_file) {
             self.are_epochs_deferred |= std::mem::take(&mut self.are_epochs_dirty);
         } else {
@@ -397,7 +400,7 @@ impl FlushState {
     }
 
     /// Adds deferred epochs to the next sync if they may not wait any longer.
-    pub(crate) fn call_epochs_due(&mut self, epochs: &EpochCache, log_bytes: u64) {
+    pub(super) fn call_epochs_due(&mut self, epochs: &EpochCache, log_bytes: u64) {
         if self.are_epochs_deferred && !may_epochs_wait(epochs, log_bytes, self.has_epoch_file) {
             self.are_epochs_deferred = false;
             self.are_epochs_dirty = true;
@@ -406,7 +409,7 @@ impl FlushState {
 
     /// Sequence of a write of the journal after which the appends below `up_to` are durable. `None` after a gap, which
     /// makes later entries worthless.
-    pub(crate) fn journaled_by(&self, up_to: Offset) -> Option<u64> {
+    pub(super) fn journaled_by(&self, up_to: Offset) -> Option<u64> {
         let (receipted_end, sequence) = self.receipted;
         if up_to <= receipted_end {
             return Some(sequence);
@@ -417,5 +420,25 @@ impl FlushState {
     /// Number of truncations.
     pub(crate) fn truncations(&self) -> u64 {
         self.truncations
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: a record behind a large batch is acknowledged from the journal, and no replay can place it.
+    #[test]
+    fn after_a_batch_that_bypassed_the_journal_commits_wait_for_one_sync() {
+        let mut flush = FlushState::new(Offset(0));
+        flush.note_unjournaled(Offset(5));
+        flush.note_journaled(7);
+        assert_eq!(flush.journaled_by(Offset(6)), None);
+        let starts = [flush.want(Offset(5), Offset(6)), flush.want(Offset(6), Offset(6))];
+        assert_eq!(starts, [true, false]);
+        flush.begin();
+        flush.finish(Offset(5));
+        assert_eq!(flush.journaled_by(Offset(6)), Some(7));
+        assert!(!flush.end(true) && flush.is_running(), "offset 5 is still wanted");
     }
 }

@@ -14,11 +14,11 @@ use std::path::Path;
 
 use reactor::disk;
 
-use super::handle::Log;
-use super::truncate::{Cut, TruncateError};
+use super::{Cut, TruncateError};
 use crate::format::{
     EpochCache, EpochEntry, FileKind, LEADER_EPOCH_CHECKPOINT, REMOTE_PART, RemoteFile, RemotePart,
 };
+use crate::log::handle::Log;
 use crate::producers::producer_snapshot;
 use types::Offset;
 
@@ -32,7 +32,7 @@ pub(crate) struct Bootstrap {
 
 impl Log {
     /// Removes all local records. The log then starts at `start`, and its local part is empty and begins at `part.end`.
-    /// `snapshot` and `epochs` are those of the [`UploadSource`](super::UploadSource) that ended there. Returns the new end,
+    /// `snapshot` and `epochs` are those of the `UploadSource` that ended there. Returns the new end,
     /// which is `start` if `part` ends at or below it.
     ///
     /// The rules of [`Log::truncate`] for commits, appends and the checkpoint file also apply here.
@@ -73,7 +73,7 @@ impl Log {
 
 impl Bootstrap {
     /// Turns the empty log in `dir` into one that ends at the tiered end. Blocking.
-    pub(crate) fn install(&self, dir: &Path) -> io::Result<()> {
+    pub(super) fn install(&self, dir: &Path) -> io::Result<()> {
         let path = |offset, kind: FileKind| kind.path(dir, offset);
         let (start, end) = (self.file.log_start, self.file.part.end);
         disk::write_atomic(&path(end, FileKind::ProducerSnapshot), &self.snapshot)?;

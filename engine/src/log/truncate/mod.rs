@@ -7,6 +7,9 @@
 //! Remaining records that only the journal had are lost. In our order, a start may restore truncated records, and the
 //! follower truncates them again.
 
+mod bootstrap;
+mod purge;
+
 use std::future::poll_fn;
 use std::io;
 use std::ops::Range;
@@ -19,16 +22,14 @@ use std::time::Duration;
 use reactor::{File, OpenMode, disk};
 use thiserror::Error;
 
-use super::bootstrap::Bootstrap;
-use super::fault::DiskFault;
 use super::handle::Log;
-use super::open::Identity;
+use super::health::DiskFault;
 use super::state::State;
 use crate::format::{FileKind, LEADER_EPOCH_CHECKPOINT, RemoteFile, SCAN_BYTES, ScanError, Window};
-use crate::journal::{EntryHeader, EntryKind};
 use crate::producers::SnapshotError;
-use crate::recovery::{self, Loaded, OpenState, log_start, truncations};
-use crate::segment::{OpenError, floor_position, is_shortage};
+use crate::recovery::{self, OpenState, log_start, truncations};
+use crate::segment::{LocalSegment, OpenError, floor_position, is_shortage};
+use bootstrap::Bootstrap;
 use types::Offset;
 
 /// Reason why a log was not truncated.
@@ -74,12 +75,12 @@ impl Log {
             return Ok(self.end_offset());
         }
         {
-            let state = self.inner.state.borrow();
+            let state = self.state();
             state.check_online()?;
-            if to < state.local_start {
+            if to < state.offsets.local_start() {
                 return Err(TruncateError::BelowStart {
                     partition: state.partition.clone(),
-                    start: state.local_start,
+                    start: state.offsets.local_start(),
                     found: to,
                 });
             }
@@ -95,9 +96,9 @@ impl Log {
     /// later epoch, and has no place for the journal's records of the earlier one.
     async fn forget_empty_epoch(&self) -> Result<(), TruncateError> {
         {
-            let mut state = self.inner.state.borrow_mut();
+            let mut state = self.state_mut();
             state.check_online()?;
-            let end_offset = state.end_offset;
+            let end_offset = state.end_offset();
             if !state.epochs.truncate_from_end(end_offset) {
                 return Ok(());
             }
@@ -120,41 +121,33 @@ impl Log {
     /// would replay them in place of the next records at their offsets. The caller must append nothing meanwhile.
     #[reactor::boxed(?Send)]
     pub async fn reset_journal(&self) -> Result<(), DiskFault> {
-        let (header, port) = {
-            let state = self.inner.state.borrow();
-            (state.reset_entry(), state.journal.clone())
-        };
-        let Some((header, port)) = header.zip(port) else {
+        let Some(reset) = self.state().journal_reset() else {
             return Ok(());
         };
-        let reset = port.journal.reset(header).await;
-        reset.map_err(|fault| self.inner.state.borrow_mut().journal_failed(&fault))
+        reset
+            .await
+            .map_err(|fault| self.state_mut().journal_failed(&fault))
     }
 
     pub(super) async fn cut(&self, cut: Cut) -> Result<Offset, TruncateError> {
         let (dir, partition, rules, start, segments, remote_part) = {
-            let mut state = self.inner.state.borrow_mut();
+            let mut state = self.state_mut();
             state.check_online()?;
-            if let Err(error) = state.settle() {
+            if let Err(error) = state.write_tail() {
                 return Err(state.refuse("write segment", error).into());
             }
             state.flush.begin_truncation();
-            state.tier.change_count += 1;
+            state.tier.begin_change();
             let rules = state.config.recovery_rules(State::now());
             let start = OpenState {
                 clean: false,
                 recovery_point: None,
-                log_start: Some(state.log_start),
+                log_start: Some(state.offsets.log_start()),
                 cleaned: None,
             };
-            let segments: Vec<(Offset, u64)> = state
-                .closed
-                .values()
-                .chain([&state.active.segment])
-                .map(|segment| (segment.base_offset, segment.size_bytes))
-                .collect();
+            let segments = state.segments.list();
             let (dir, partition) = (state.dir.clone(), state.partition.clone());
-            (dir, partition, rules, start, segments, state.tier.part)
+            (dir, partition, rules, start, segments, state.tier.part())
         };
         let old_end = self.end_offset();
         let reloaded = reactor::background(move || {
@@ -202,34 +195,34 @@ impl Log {
             recovery::load(&dir, &partition, start, rules)
         })
         .await;
-        let (header, journal, outcome) = {
-            let mut state = self.inner.state.borrow_mut();
+        let (reset, outcome) = {
+            let mut state = self.state_mut();
             // If something failed meanwhile, perhaps the journal, reading the files again does not repair it.
             if let Err(fault) = state.check_online() {
-                state.flush.end_truncation();
+                state.flush.end_exclusive();
                 self.inner.synced.notify_waiters();
                 return Err(fault.into());
             }
             match reloaded {
                 Ok(loaded) => {
-                    let header = state.reload(loaded);
-                    (header, state.journal.clone(), Ok(state.end_offset))
+                    state.reload(loaded);
+                    (state.journal_reset(), Ok(state.end_offset()))
                 }
                 // Some files are truncated already. The whole log was synced before, so the journal must forget it
                 // here, too.
                 Err(error) => {
                     state.fail("truncate", error.to_io());
                     state.flush.distrust_files();
-                    (state.reset_entry(), state.journal.clone(), Err(error))
+                    (state.journal_reset(), Err(error))
                 }
             }
         };
-        let mut forgotten = Some(Ok(()));
-        if let (Some(header), Some(port)) = (header, journal) {
-            forgotten = self.unless_deleted(port.journal.reset(header)).await;
-        }
-        let mut state = self.inner.state.borrow_mut();
-        state.flush.end_truncation();
+        let forgotten = match reset {
+            Some(reset) => self.unless_deleted(reset).await,
+            None => Some(Ok(())),
+        };
+        let mut state = self.state_mut();
+        state.flush.end_exclusive();
         self.inner.synced.notify_waiters();
         let end_offset = outcome?;
         match forgotten {
@@ -244,52 +237,12 @@ impl Log {
     /// `None` if the deletion of the log begins first. A journal on a full disk may get room only from deletions.
     async fn unless_deleted<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         let mut work = pin!(work);
-        let mut doomed = pin!(self.wait_until(|state| state.is_doomed));
+        let mut doomed = pin!(self.wait_until(|state| state.health.is_being_deleted()));
         poll_fn(|cx| match work.as_mut().poll(cx) {
             Poll::Ready(done) => Poll::Ready(Some(done)),
             Poll::Pending => doomed.as_mut().poll(cx).map(|()| None),
         })
         .await
-    }
-}
-
-impl State {
-    /// Replaces the state by the one loaded from the files. Returns the entry that makes the journal forget the log.
-    fn reload(&mut self, loaded: Loaded) -> Option<EntryHeader> {
-        let identity = Identity {
-            dir: self.dir.clone(),
-            partition: self.partition.clone(),
-            config: self.config.clone(),
-            journal: self.journal.clone(),
-            cleaned_to: self.compaction.cleaned_to,
-            segment_ids_used: self.next_segment_id,
-        };
-        let mut after = identity.state_of(loaded, State::now());
-        after.high_watermark = self.high_watermark.clamp(after.local_start, after.end_offset);
-        after.durable_start.offset = self.durable_start.offset.min(after.log_start);
-        after.integrity.is_replicated = self.integrity.is_replicated;
-        after.integrity.is_scrub_paused = self.integrity.is_scrub_paused;
-        after.restore_false_epoch(self.false_epoch());
-        after.tier.change_count = self.tier.change_count + 1;
-        after.flush.note_cut_from(&self.flush);
-        after.flush.begin_truncation();
-        after.active.tail.is_queued = self.active.tail.is_queued;
-        self.leave_cache();
-        *self = after;
-        self.assert_invariants();
-        self.reset_entry()
-    }
-
-    /// The entry that makes the journal forget its records of the log.
-    fn reset_entry(&self) -> Option<EntryHeader> {
-        let port = self.journal.as_ref()?;
-        Some(EntryHeader {
-            kind: EntryKind::Reset,
-            partition: port.partition,
-            offset: self.end_offset,
-            body_bytes: 0,
-            gap: 0,
-        })
     }
 }
 
@@ -306,35 +259,36 @@ pub(super) enum Cut {
 
 /// Removes the leader epochs, which would describe removed records, and all segments, last one first. If this is
 /// interrupted, a start finds a shorter log. Without any segment, it begins where the checkpoint of log starts says.
-fn remove_files(dir: &Path, segments: &[(Offset, u64)]) -> io::Result<()> {
+fn remove_files(dir: &Path, segments: &[LocalSegment]) -> io::Result<()> {
     disk::remove_if_present(&dir.join(LEADER_EPOCH_CHECKPOINT))?;
     remove_segments(dir, segments)
 }
 
 /// Removes the last segment first, and syncs the directory.
-fn remove_segments(dir: &Path, segments: &[(Offset, u64)]) -> io::Result<()> {
-    for (base, _) in segments.iter().rev() {
+fn remove_segments(dir: &Path, segments: &[LocalSegment]) -> io::Result<()> {
+    for segment in segments.iter().rev() {
         for kind in FileKind::OF_SEGMENT
             .into_iter()
             .chain([FileKind::ProducerSnapshot])
         {
-            disk::remove_if_present(&kind.path(dir, *base))?;
+            disk::remove_if_present(&kind.path(dir, segment.base_offset))?;
         }
     }
     disk::sync_dir(dir)
 }
 
 /// Removes the batch that holds the first of `offsets`, and all later ones. Syncs everything, and returns the new end of the log.
-fn cut_files(dir: &Path, segments: &[(Offset, u64)], offsets: Range<Offset>) -> io::Result<Offset> {
+fn cut_files(dir: &Path, segments: &[LocalSegment], offsets: Range<Offset>) -> io::Result<Offset> {
     let to = offsets.start;
     let last = segments
-        .partition_point(|(base, _)| *base <= to)
+        .partition_point(|segment| segment.base_offset <= to)
         .saturating_sub(1);
-    let Some([(base, size), later @ ..]) = segments.get(last..) else {
+    let Some([segment, later @ ..]) = segments.get(last..) else {
         return Ok(to);
     };
-    let file = File::open(&FileKind::Log.path(dir, *base), OpenMode::ReadWrite)?;
-    let (position, end) = place_of(dir, &file, *base, *size, to).map_err(ScanError::into_io)?;
+    let file = File::open(&FileKind::Log.path(dir, segment.base_offset), OpenMode::ReadWrite)?;
+    let (position, end) =
+        place_of(dir, &file, segment.base_offset, segment.size_bytes, to).map_err(ScanError::into_io)?;
     truncations::store(dir, end..offsets.end)?;
     remove_segments(dir, later)?;
     file.set_len(position)?;
@@ -381,7 +335,7 @@ impl Log {
     /// a note would hide the loss of new records at these offsets.
     #[reactor::boxed(?Send)]
     pub async fn finish_truncations(&self) {
-        let notes = std::mem::take(&mut self.inner.state.borrow_mut().integrity.flag_files.truncations);
+        let notes = self.state_mut().integrity.flag_files.take_truncations();
         if notes.is_empty() {
             return;
         }
@@ -394,10 +348,7 @@ impl Log {
                 return; // such a log takes no appends
             }
             if !is_shortage(&error) {
-                self.inner
-                    .state
-                    .borrow_mut()
-                    .fail("remove truncation note", error);
+                self.state_mut().fail("remove truncation note", error);
                 return;
             }
             reactor::sleep(REMOVE_AGAIN_AFTER).await;
