@@ -13,6 +13,7 @@ mod fix;
 mod fuzz;
 mod install;
 mod installation;
+mod layers;
 mod package;
 mod ports;
 mod powercut;

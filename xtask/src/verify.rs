@@ -2,7 +2,7 @@
 
 use crate::shell::{self, Done};
 use crate::stages::Stages;
-use crate::{arrows, documents, install, installation, python, unread_settings};
+use crate::{arrows, documents, install, installation, layers, python, unread_settings};
 
 /// With this profile, the checks reuse the build scripts and C libraries that `cargo test` has built.
 const PROFILE: &str = "--profile=test";
@@ -13,6 +13,7 @@ pub fn run() -> Done {
         shell::run(shell::cargo().args(["fmt", "--all", "--check"]))
     });
     stages.run("dependency arrows", arrows::check);
+    stages.run("layers of the engine", layers::check);
     stages.run("installation", installation::check);
     stages.run("licences, bans and sources of dependencies", deny);
     stages.run("clippy", clippy);
