@@ -64,6 +64,15 @@ const ROUND: &[(&str, u64)] = &[
     ("damaged-offsets", 3),
     ("checkpoint", 10),
     ("first-requests", 5),
+    ("abandoned-shares", 2),
+    ("slow-directory", 3),
+    ("distant-replicas", 4),
+    ("ordinary-day", 3),
+    ("leader-changes", 3),
+    ("many-shards", 2),
+    ("busy-neighbour", 2),
+    ("returning-follower", 2),
+    ("follower-stream", 2),
 ];
 
 pub fn build() -> Done {
