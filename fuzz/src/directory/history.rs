@@ -80,7 +80,7 @@ async fn write(disk: &SimDisk, written: &mut [Written; 3], stages: &mut Vec<u64>
     for round in 0..6 {
         produce(&logs, written, round).await?;
     }
-    // The first segment of the images becomes a spare, which their next roll reuses.
+    // One log start falls inside a batch, and the other one deletes a segment.
     for (topic, start) in [(Topic::Orders, Offset(3)), (Topic::Images, Offset(8))] {
         written[topic as usize].start = start;
         logs[topic as usize].delete_records_before(start)?;

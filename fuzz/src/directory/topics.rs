@@ -28,7 +28,7 @@ pub enum Topic {
     Orders,
     /// A compacted topic.
     Profiles,
-    /// Large batches that bypass the journal, in segments that are reused.
+    /// Large batches that bypass the journal.
     Images,
 }
 
