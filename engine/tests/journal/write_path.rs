@@ -321,6 +321,8 @@ fn small_batches_bypass_the_journal_only_while_many_wait() {
         let deep = JournalConfig {
             behind_min_waiting_bytes: 5_000,
             large_batch_bytes: 1_500,
+            // Leaves no allowance. After a pause of the machine, the load would not count the entries within one.
+            group_bytes_max: direct_writes().file_bytes as usize,
             ..direct_writes()
         };
         let journal = directory.journal_with(deep).await;
