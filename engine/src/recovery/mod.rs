@@ -1,4 +1,4 @@
-//! Loads a log from its directory, and repairs it after a crash.
+//! Loads a log from its directory, and repairs it after a crash. Read `segments` first: it finds and truncates a torn tail.
 //!
 //! After a clean stop, recovery scans only the few batches after the active segment's last index entry. Otherwise it
 //! checks every batch after the recovery point. These are the writes since the last checkpoint, however long the log
@@ -64,7 +64,7 @@
 //! Recovery syncs all remaining data before the log opens. After a crash of the process, some bytes may be in the page
 //! cache only, and the new recovery point is after them.
 
-mod cut;
+mod damage;
 mod epochs;
 mod flag_files;
 mod leftovers;
@@ -110,7 +110,7 @@ pub use replay::{
     replay, resume,
 };
 
-pub(crate) use cut::keep_damaged_bytes;
+pub(crate) use damage::keep_damaged_bytes;
 pub(crate) use flag_files::{FlagFiles, log_start, truncations};
 pub(crate) use reuse::end_reuse;
 

@@ -1,4 +1,4 @@
-//! Checks the segments behind the recovery point, and rebuilds their indexes.
+//! Checks the segments behind the recovery point, truncates a torn tail, and rebuilds their indexes.
 
 use std::io;
 

@@ -1,4 +1,4 @@
-//! A log's part in the choice of routes.
+//! The facts about a log from which `journal::load::route` chooses the route of a batch.
 
 use crate::journal::Journal;
 use crate::log::handle::Log;

@@ -1,4 +1,4 @@
-//! Removes torn ends of segments, and segments that do not continue the log.
+//! Handles the damage that `segments` finds: keeps a copy of it or quarantines it, and removes the segments after it.
 
 use std::io;
 use std::ops::Range;
