@@ -272,6 +272,9 @@ impl DataDirectory {
     /// Removes partitions from the checkpoints. Otherwise a new partition with the same name would inherit the old one's recovery point
     /// and log start.
     pub(super) fn forget(&mut self, is_gone: impl Fn(&TopicPartition) -> bool) -> Result<(), DirectoryError> {
+        if !self.checkpoints.iter().any(|file| file.0.keys().any(&is_gone)) {
+            return Ok(()); // the usual case of a new partition, which should not copy the checkpoints of all others
+        }
         self.change_checkpoints(&|_, file| file.0.retain(|partition, _| !is_gone(partition)))
     }
 

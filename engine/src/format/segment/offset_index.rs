@@ -154,7 +154,8 @@ pub(super) fn parse_entries<E>(
     decode: impl Fn(&[u8]) -> Option<E>,
     follows: impl Fn(&E, &E) -> bool,
 ) -> (Vec<E>, Result<(), IndexDamage>) {
-    let (mut entries, mut result) = (Vec::with_capacity(bytes.len() / entry_bytes), Ok(()));
+    // The file's size says little: after a crash of Kafka, an active index is 10 MiB of zeros.
+    let (mut entries, mut result) = (Vec::new(), Ok(()));
     for (index, entry) in bytes.chunks_exact(entry_bytes).map(decode).enumerate() {
         result = match entry {
             Some(entry) if entries.last().is_none_or(|last| follows(&entry, last)) => {
@@ -190,6 +191,13 @@ mod tests {
             });
         }
         index
+    }
+
+    #[test]
+    fn the_zeros_of_a_preallocated_file_take_no_memory() {
+        // Otherwise each partition that a crashed Kafka has left keeps 20 MiB until it rolls.
+        let (index, _) = OffsetIndex::parse_front(&vec![0; 10 << 20], 1 << 30);
+        assert!(index.entries.capacity() < 100);
     }
 
     #[test]
