@@ -28,6 +28,11 @@ def hours(text):
     return text.split(" h")[0]
 
 
+def complete_lag(page):
+    """If a leader answers late, the page shows a lower bound until its next update."""
+    return wait_until(lambda: re.fullmatch(r"[\d,]+", page.locator("#lag").inner_text()), "the lag of all partitions").group()
+
+
 def charted(page, chart):
     return [values[0][1] for _, _, values in json.loads(page.locator(f"{chart} .reading").get_attribute("data-moments"))]
 
@@ -67,6 +72,7 @@ def history(t, c, shell):
         wait_until(lambda: any(sampled(c.cluster, "workers")), "a sample of the share group")
         shell.text("group reset-offsets ledger --to-offsets bonuses:0=90")
         with c.tab(GROUP, broker=3) as page:
+            complete_lag(page)
             lags = charted(page, "#chart")
             assert "103" in lags and lags[-1] == "13", lags
             assert {hours(age) for age in charted(page, "#time-chart")} == {"7"}
@@ -92,6 +98,7 @@ def times(t, page, brokers, shell):
         wait_until(lambda: shell.json("topic offsets entries")[2]["end"] == 3, "the marker")
         shell.text("group reset-offsets ledger --to-offsets entries:2=2")
         page.goto(GROUP)
+        complete_lag(page)
         found = [(lag, hours(age)) for lag, age in rows(page, "partitions", "Lag", "Time lag")]
         assert found[1:] == [("2", "1"), ("1", "2"), ("1", "0 s")], found
 
@@ -121,11 +128,6 @@ def permissions(t, c, shell):
         shell.text("acl add --allow-principal User:carol --operation cluster-action --cluster")
         question = {"about": "unread", "cursors": cursors, "lookup": "offsets"}
         assert wait_until(lambda: as_carol(c.cluster[2], question)[1], "the answer of the leader")["end"] == 100
-
-
-def complete_lag(page):
-    """If a leader answers late, the page shows a lower bound until its next update."""
-    return wait_until(lambda: re.fullmatch(r"[\d,]+", page.locator("#lag").inner_text()), "the lag of all partitions").group()
 
 
 def narrow(t, c):
