@@ -179,7 +179,7 @@ def empty_disk(cluster, drill):
     cluster[lost].empty_disk()
     cluster[lost].start()
     cluster.await_in_sync(drill.topic)
-    cluster.vote_again(lost)
+    cluster.await_vote(lost)
     drill.working(1)
 
 

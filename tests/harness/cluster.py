@@ -261,30 +261,18 @@ class Cluster:
     def heal(self):
         self.network.heal()
 
-    def vote_again(self, number):
-        """A quorum voter with a new disk is a new voter. Removes the old one and adds the new one, as an operator does."""
+    def await_vote(self, number):
+        """Waits until the leader has given a quorum voter with a new disk its vote back."""
         if self.store or self.target == "kafka":
             return
-        address = f"{number}@{self[number].host}:{self.quorum_ports[number]}"
 
-        def run(*words):
-            return command([*self[number].inside, RINGLOG, "cluster", *words, "--json", "--bootstrap", self.bootstrap], check=False)
-
-        def has_role(wanted):
-            code, out, _ = run("quorum")
+        def has_vote():
+            code, out, _ = command([*self[number].inside, RINGLOG, "cluster", "quorum", "--json", "--bootstrap", self.bootstrap], check=False)
             rows = [] if code else json.loads(out)
             own = [row["role"] for row in rows if row["node"] == number]
-            return any(row["role"] == "leader" for row in rows) and len(own) == 1 and own[0] in wanted
+            return any(row["role"] == "leader" for row in rows) and own in (["voter"], ["leader"])
 
-        def change(words, roles):
-            """The quorum needs both other voters now. If one of them is slow, an election fails the command, before or after its effect."""
-            code, _, err = run(*words)
-            if code:
-                print(f"# cluster {words[0]}: {err.strip()}", flush=True)
-                wait_until(lambda: has_role(roles) or run(*words)[0] == 0, f"cluster {words[0]} to succeed")
-
-        change(["remove-voter", number], ["observer"])
-        change(["add-voter", address], ["voter", "leader"])
+        wait_until(has_vote, f"broker {number} to get its vote back")
 
     def kill_store_leader(self):
         """Kills the store's leader. In a quorum this is the active controller. Returns the function that repairs it."""

@@ -46,7 +46,8 @@ pub async fn check(life: &Life) -> Result<Readiness, ShardGone> {
 /// Why the quorum cannot count on this voter. Stopping another one would then cost it the majority.
 fn missing_vote(control: &ControlMetrics) -> Option<String> {
     if control.has_lost_vote() {
-        let text = "this voter's disk is new, so it has no vote: run `ringlog cluster remove-voter` and `add-voter`\n";
+        let text =
+            "this voter's disk is new, so it has no vote until it has caught up with the metadata log\n";
         return Some(text.to_owned());
     }
     let text =

@@ -173,7 +173,7 @@ def run(t, cluster):
         for path in folder.iterdir():
             path.unlink()
         voter.start()
-        cluster.vote_again(voter.id)
+        cluster.await_vote(voter.id)
         topic.check_repaired()
         topic.elect(voter)
         topic.check_served()

@@ -6,7 +6,7 @@
 //! - Every other initial voter has reported an empty disk, too, and no other replica has a log in which this
 //!   node is a voter. Then they may found a cluster.
 //! - A log, or a candidate with that log, names this very directory as a voter's (KIP-853). That disk has
-//!   lost nothing.
+//!   lost nothing. A leader [names the new directory](super::returned_voter) when it has caught up.
 //!
 //! Timeline of the loss that this prevents: two of three voters get new disks. They are a majority, elect one
 //! of them and start an empty log. The third voter has every record, follows them, and truncates its log.
@@ -309,7 +309,7 @@ impl Core {
         if known.is_none_or(|(directory, _)| *directory != key.directory) {
             self.lost_disks.since.insert(key.id, (key.directory, now));
             self.lost_disks.reminder = None;
-            tracing::warn!(voter = %key, "a voter has come back with an empty disk: it has no vote until it is removed and added again (`ringlog cluster remove-voter`, `add-voter`)");
+            tracing::warn!(voter = %key, "a voter has come back with an empty disk: it has no vote until it has caught up, and a majority of the voters runs without it");
         }
     }
 
@@ -353,10 +353,12 @@ impl Core {
 
     fn remind_newcomer(&self) {
         if self.log.end() > Offset::ZERO {
-            tracing::warn!(
-                "the disk of this voter is new: it has no vote until it is added again (`ringlog cluster \
-                 add-voter`)"
-            );
+            // The leader returns the vote by itself, unless the node was removed from the voters.
+            if self.voters().get(self.node.id).is_none() {
+                tracing::warn!(
+                    "this node is no voter any more, although its configuration lists it: `ringlog cluster add-voter` adds it"
+                );
+            }
         } else if let Some(holder) = self.founding.holder {
             tracing::warn!(
                 voter = holder.id.0,

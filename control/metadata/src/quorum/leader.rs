@@ -41,6 +41,8 @@ pub(super) struct Leading {
 #[derive(Clone, Debug)]
 pub(super) struct Progress {
     pub(super) key: ReplicaKey,
+    /// Since when all requests with this id have named this directory.
+    pub(super) directory_since: Instant,
     /// All records below are on its disk, and equal to this log's.
     pub(super) durable: Offset,
     pub(super) fetched_at: Instant,
@@ -200,6 +202,7 @@ impl Core {
         self.note_progress(now, &request);
         self.advance_high_watermark(now);
         self.catch_up_reached(now);
+        self.return_vote(now, request.replica.id);
         // The leader may have resigned, if the commit of its own removal was just reached.
         if !self.is_leader() {
             self.answer_fetch(id, FetchOutcome::Refused(Refusal::NotLeader));
@@ -247,6 +250,7 @@ impl Core {
         }
         let progress = leading.replicas.entry(key.id).or_insert(Progress {
             key,
+            directory_since: now,
             durable: Offset::ZERO,
             fetched_at: now,
             answered_at: since,
@@ -257,6 +261,7 @@ impl Core {
         });
         if is_new_disk {
             progress.key = key;
+            progress.directory_since = now;
             progress.durable = Offset::ZERO;
             progress.answered_at = since;
         }
@@ -414,7 +419,7 @@ impl Core {
     pub(super) fn tick_leader(&mut self, now: Instant) {
         self.answer_parked(now, |waiting_fetches| waiting_fetches.deadline <= now);
         self.expire_change(now);
-        let Some(heard) = self.of_majority(now, |progress| progress.fetched_at) else {
+        let Some(heard) = self.majority_fetched(now) else {
             return;
         };
         let check_quorum = self.timers.check_quorum();
@@ -440,6 +445,11 @@ impl Core {
     /// one in vain. `None` if it does not lead.
     pub fn majority_reached(&self, now: Instant) -> Option<Instant> {
         self.of_majority(now, |progress| progress.reached_at)
+    }
+
+    /// When a majority last sent a Fetch. `None` if it does not lead.
+    pub(super) fn majority_fetched(&self, now: Instant) -> Option<Instant> {
+        self.of_majority(now, |progress| progress.fetched_at)
     }
 
     /// The latest time that a majority has reached, where this replica counts as now. `None` if it does not

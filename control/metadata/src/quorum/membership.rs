@@ -67,7 +67,7 @@ impl Core {
         }
     }
 
-    fn is_ready_for_change(&self) -> Result<(), ChangeError> {
+    pub(super) fn is_ready_for_change(&self) -> Result<(), ChangeError> {
         let Role::Leader(leading) = &self.role else {
             return Err(ChangeError::NotLeader);
         };
@@ -108,7 +108,7 @@ impl Core {
             return Err(ChangeError::LastVoter(key.id));
         }
         let voters = self.voters().without(key.id);
-        Ok(self.append_voters(now, voters))
+        Ok(Stage::Commit(self.append_voters(now, voters)))
     }
 
     fn update_voter(
@@ -120,10 +120,11 @@ impl Core {
             return Err(ChangeError::NotFound(voter.key));
         }
         let voters = self.voters().with(voter);
-        Ok(self.append_voters(now, voters))
+        Ok(Stage::Commit(self.append_voters(now, voters)))
     }
 
-    fn append_voters(&mut self, now: Instant, voters: VoterSet) -> Stage {
+    /// Returns the offset of the change.
+    pub(super) fn append_voters(&mut self, now: Instant, voters: VoterSet) -> Offset {
         let voters = voters.with_directories(|id| self.directory_of(id));
         let records = match self.is_dynamic() {
             true => vec![ControlRecord::Voters(voters)],
@@ -131,7 +132,7 @@ impl Core {
         };
         let offset = self.log.end();
         self.append_own(now, Entry::control(offset, self.epoch, records));
-        Stage::Commit(offset)
+        offset
     }
 
     /// The directory that the replica sent with its requests.
@@ -169,7 +170,7 @@ impl Core {
             return;
         }
         let voters = self.voters().with(voter.clone());
-        let stage = self.append_voters(now, voters);
+        let stage = Stage::Commit(self.append_voters(now, voters));
         if let Role::Leader(leading) = &mut self.role
             && let Some(change) = &mut leading.change
         {

@@ -34,6 +34,7 @@ mod membership;
 mod message;
 pub mod planted;
 mod replica;
+mod returned_voter;
 mod role;
 mod timers;
 mod voters;

@@ -42,6 +42,8 @@ types::planted_bugs! {
         OtherReplicaBelieved,
         /// A voter that lost its disk votes as if its log were complete.
         NewcomerVotes,
+        /// A voter's new directory replaces its former one in a single change.
+        VoteReturnedAtOnce,
         /// A replica follows a log that was founded after its own.
         YoungerLogFollowed,
     }

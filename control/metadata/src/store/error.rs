@@ -129,8 +129,8 @@ pub enum OpenError {
         note: PathBuf,
     },
     #[error(
-        "{damage}. If other voters run, they have the same metadata: move all files out of the folder {} and keep them, start this \
-         broker, and run `ringlog cluster remove-voter {id}` and then `ringlog cluster add-voter`. Its partitions stay",
+        "{damage}. If other voters run, they have the same metadata: move all files out of the folder {} and keep them, and start \
+         this broker. The others then give voter {id} its vote back, and its partitions stay",
         .dir.display()
     )]
     DamagedVoter {

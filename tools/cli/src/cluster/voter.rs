@@ -1,5 +1,7 @@
 //! `ringlog cluster add-voter` and `remove-voter`: change the voters of the metadata quorum.
 
+use std::time::Duration;
+
 use clap::Args;
 use client::{AskError, Cluster, refused, text};
 use config::Endpoint;
@@ -19,6 +21,8 @@ use crate::{CliError, output};
 const METADATA_TOPIC: &str = "__cluster_metadata";
 /// The leader's own timeout for a change, plus time for the network.
 const CHANGE_MS: i32 = 10_000;
+/// Longer than the leader needs for two changes of the voters.
+const CHANGE_PAUSE: Duration = Duration::from_millis(500);
 
 /// The broker must already follow the quorum. The command waits until it has caught up and the change is
 /// committed.
@@ -88,19 +92,26 @@ impl RemoveVoter {
     pub fn run(self) -> Result<(), CliError> {
         let id = self.voter;
         let directory = self.target.run(async |cluster| {
-            let (voters, _) = replicas(&cluster).await?;
-            let directory = directory_of(id, &voters, "is not a voter")?;
-            let request = RemoveRaftVoterRequest::default()
-                .with_cluster_id(None)
-                .with_voter_id(id)
-                .with_voter_directory_id(directory);
-            let answer = cluster.ask_any(&request).await?;
-            refused(
-                format!("broker {id}"),
-                answer.error_code,
-                answer.error_message.as_ref(),
-            )?;
-            Ok(directory)
+            let mut directory = directory_of(id, &replicas(&cluster).await?.0, "is not a voter")?;
+            loop {
+                let request = RemoveRaftVoterRequest::default()
+                    .with_cluster_id(None)
+                    .with_voter_id(id)
+                    .with_voter_directory_id(directory);
+                let answer = cluster.ask_any(&request).await?;
+                let (code, message) = (answer.error_code, answer.error_message.as_ref());
+                let Err(error) = refused(format!("broker {id}"), code, message) else {
+                    return Ok(directory);
+                };
+                // The leader may just be returning the vote to a new disk, which changes the voter's directory.
+                reactor::sleep(CHANGE_PAUSE).await;
+                let voters = replicas(&cluster).await.map(|(voters, _)| voters);
+                let current = voters.and_then(|voters| directory_of(id, &voters, ""));
+                directory = current
+                    .ok()
+                    .filter(|current| *current != directory)
+                    .ok_or(error)?;
+            }
         })?;
         print_change(&self.target, id, directory, false);
         Ok(())

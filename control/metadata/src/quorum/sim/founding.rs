@@ -7,12 +7,12 @@ use types::{BrokerId, Offset};
 use super::check::Checker;
 use super::world::{Plan, World};
 
-const VOTERS: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
+pub(super) const VOTERS: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
 /// Longer than several elections.
-const LONG: Duration = Duration::from_secs(5);
+pub(super) const LONG: Duration = Duration::from_secs(5);
 
 /// Three voters on a network without faults; none has started.
-fn world(seed: u64) -> World {
+pub(super) fn world(seed: u64) -> World {
     world_of(seed, 3)
 }
 
@@ -41,14 +41,14 @@ fn world_with(seed: u64, voters: i32, nodes: i32) -> World {
     world
 }
 
-fn run_for(world: &mut World, length: Duration) {
+pub(super) fn run_for(world: &mut World, length: Duration) {
     let until = world.now + length;
     while world.now < until {
         world.turn().expect("nothing is lost");
     }
 }
 
-fn converges(world: &mut World) {
+pub(super) fn converges(world: &mut World) {
     let until = world.now + LONG;
     while !world.has_converged() {
         assert!(world.now < until, "no cluster: {}", world.described());
@@ -56,7 +56,7 @@ fn converges(world: &mut World) {
     }
 }
 
-fn start(world: &mut World, ids: &[BrokerId]) {
+pub(super) fn start(world: &mut World, ids: &[BrokerId]) {
     for id in ids {
         world.start(*id).expect("starts");
     }

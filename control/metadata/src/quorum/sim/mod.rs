@@ -5,5 +5,6 @@ mod check;
 mod founding;
 mod node;
 mod regressions;
+mod returned_voter;
 mod seeds;
 mod world;

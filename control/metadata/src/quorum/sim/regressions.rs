@@ -8,7 +8,7 @@ use reactor::Instant;
 use types::{BrokerId, ControllerEpoch, DirectoryId, Offset};
 use uuid::Uuid;
 
-use super::founding;
+use super::{founding, returned_voter};
 use crate::quorum::*;
 use crate::store::SnapshotId;
 use config::Endpoint;
@@ -66,6 +66,10 @@ const SCHEDULES: &[(&str, fn())] = &[
     (
         "founding waits for the last voter",
         founding::founding_waits_for_the_last_voter,
+    ),
+    (
+        "the former disk may return at any moment",
+        returned_voter::the_former_disk_may_return_at_any_moment,
     ),
     (
         "founding survives crashes at any point",

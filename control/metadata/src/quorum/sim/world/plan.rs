@@ -51,7 +51,7 @@ impl Plan {
     }
 }
 
-/// A voter with a new disk has no vote until an operator adds it again. More new disks, or other voter
+/// A voter with a new disk has no vote until the others return it. More new disks before that, or other voter
 /// changes, would leave no majority.
 fn new_disks(voters: i32, changes: u64, wanted: u64) -> i32 {
     match (changes, wanted) {
