@@ -20,12 +20,24 @@ pub struct Listener {
 impl Listener {
     /// Port 0 picks a free one, see [`Listener::local_addr`].
     pub fn bind(address: SocketAddr) -> io::Result<Listener> {
-        let socket = reactor::Listener::bind(address)?;
-        Ok(Listener {
+        reactor::Listener::bind(address).map(Listener::new)
+    }
+
+    /// Like [`Listener::bind`], but connections are refused until [`Listener::listen`].
+    pub fn reserve(address: SocketAddr) -> io::Result<Listener> {
+        reactor::Listener::reserve(address).map(Listener::new)
+    }
+
+    fn new(socket: reactor::Listener) -> Listener {
+        Listener {
             socket,
             tls: None,
             accepts_plaintext: true,
-        })
+        }
+    }
+
+    pub fn listen(&mut self) -> io::Result<()> {
+        self.socket.listen()
     }
 
     /// Requires TLS from the listener's clients.

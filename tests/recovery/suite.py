@@ -1,8 +1,10 @@
 """Lost disks of a quorum and interrupted first starts. No cluster may be lost, and no second one may be founded."""
 
+import errno
 import json
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 from functools import partial
@@ -38,10 +40,13 @@ def first_starts(t):
     cluster = Cluster("quorum", settings=STEADY, name="first")
     t.keep(*cluster.nodes)
     try:
-        with t.case("a voter whose first start was interrupted while it waited for the others can start again with them"):
+        with t.case("a voter whose first start was interrupted while it waited for the others, and refused clients, can start again with them"):
             for node, how in zip(cluster.nodes, [signal.SIGINT, signal.SIGTERM, signal.SIGKILL], strict=True):
                 node.spawn()
                 said(node, "waiting_for")
+                # A client that waited there would not try the other brokers.
+                with socket.socket() as client:
+                    assert client.connect_ex((node.host, node.port)) == errno.ECONNREFUSED
                 stopped(node, how)
             cluster.start()
 
@@ -156,18 +161,24 @@ def new_disks(t):
             command([RINGLOG, *made, "--bootstrap", others[0].bootstrap])
             survivor.start()
 
-        with t.case("a voter with a new disk is not in sync until it is removed and added again"):
-            lost = others[0]
+        with t.case("all voters get new disks in turn, and each is in sync only when it has its vote back"):
+            for lost in cluster.nodes:
+                lost.kill()
+                lost.empty_disk()
+                lost.start()
+                wait_until(lambda lost=lost: in_sync(lost)[0] == 0, f"broker {lost.id} to be in sync")
+                assert sorted(roles(lost).values()) == ["leader", "voter", "voter"], roles(lost)
+            read = command(["kcat", "-b", cluster.bootstrap, "-C", "-t", TOPIC, "-e", "-q"])[1]
+            assert read.split() == [str(number) for number in range(RECORDS)], read[:200]
+
+        with t.case("a script may still remove a voter with a new disk, and add it again"):
             lost.kill()
             lost.empty_disk()
             lost.start()
-            wait_until(lambda: roles(survivor)[lost.id] == "observer", "the voter to follow")
-            code, _, err = in_sync(lost)
-            assert code == 1 and "it has no vote" in err, err
             vote(cluster, "remove-voter", lost.id)
             vote(cluster, "add-voter", f"{lost.id}@{lost.host}:{cluster.quorum_ports[lost.id]}")
-            assert sorted(roles(survivor).values()) == ["leader", "voter", "voter"], roles(survivor)
             wait_until(lambda: in_sync(lost)[0] == 0, "the voter to be in sync")
+            assert sorted(roles(lost).values()) == ["leader", "voter", "voter"], roles(lost)
     finally:
         cluster.remove()
 
@@ -282,10 +293,8 @@ def only_initial_voter(t):
             first.empty_disk()
             first.start()
             cluster.await_in_sync(TOPIC)
+            cluster.await_vote(first.id)
             assert roles(first) == roles(added[0]), roles(first)
-            assert roles(first)[first.id] == "observer", roles(first)
-            assert sorted(roles(first)[node.id] for node in added) == ["leader", "voter"], roles(first)
-            cluster.vote_again(first.id)
             assert sorted(roles(first).values()) == ["leader", "voter", "voter"], roles(first)
     finally:
         cluster.remove()
@@ -341,7 +350,7 @@ def backups(t):
             newest.kill()
             newest.data_dir.rename(newest.home / "aside")
             newest.start()
-            cluster.vote_again(newest.id)
+            cluster.await_vote(newest.id)
             vote(cluster, "elect-leaders", "--unclean", TOPIC, check=False)  # needed if broker 3 was the last in sync
             check_records()
     finally:

@@ -24,6 +24,8 @@ const EXHAUSTED_PAUSE: Duration = Duration::from_millis(50);
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 enum Kind {
+    /// `None` after [`Listener::listen`] has failed.
+    Reserved(Option<OwnedFd>),
     Uring(uring::Listener),
     Epoll(epoll::Listener),
     #[cfg(feature = "simulation")]
@@ -48,22 +50,40 @@ impl Listener {
 
     /// Binds to an address. Port 0 selects a free port, see [`Listener::local_addr`].
     pub fn bind(address: SocketAddr) -> io::Result<Listener> {
-        let driver = &core::current().driver;
+        let mut listener = Listener::reserve(address)?;
+        listener.listen()?;
+        Ok(listener)
+    }
+
+    /// Like [`Listener::bind`], but connections are refused until [`Listener::listen`].
+    pub fn reserve(address: SocketAddr) -> io::Result<Listener> {
         #[cfg(feature = "simulation")]
-        if let Driver::Sim(driver) = driver {
+        if let Driver::Sim(driver) = &core::current().driver {
             let context = driver.context().ok_or_else(|| sim_only(NO_NETWORK))?;
             let (listener, local) = SimListener::bind(&context.net, context.host, context.process, address)?;
             return Ok(Listener::new(Kind::Sim(listener), local));
         }
-        let socket = sys::socket::listen(address)?;
+        let socket = sys::socket::reserve(address)?;
         let local = sys::socket::local_address(&socket)?;
-        let kind = match driver {
+        Ok(Listener::new(Kind::Reserved(Some(socket)), local))
+    }
+
+    /// Lets clients connect. A second call changes nothing.
+    pub fn listen(&mut self) -> io::Result<()> {
+        let socket = match &mut self.kind {
+            Kind::Reserved(socket) => socket.take().ok_or(io::ErrorKind::NotConnected)?,
+            Kind::Uring(_) | Kind::Epoll(_) => return Ok(()),
+            #[cfg(feature = "simulation")]
+            Kind::Sim(listener) => return listener.listen(),
+        };
+        sys::socket::listen(&socket)?;
+        self.kind = match &core::current().driver {
             Driver::Uring(driver) => Kind::Uring(uring::Listener::new(driver, socket)),
             Driver::Epoll(driver) => Kind::Epoll(epoll::Listener::new(driver, socket)?),
             #[cfg(feature = "simulation")]
             Driver::Sim(_) => return Err(sim_only(NO_NETWORK)),
         };
-        Ok(Listener::new(kind, local))
+        Ok(())
     }
 
     pub fn local_addr(&self) -> SocketAddr {
@@ -78,6 +98,7 @@ impl Listener {
     pub async fn accept(&self) -> io::Result<(DetachedSocket, SocketAddr)> {
         loop {
             let accepted = match &self.kind {
+                Kind::Reserved(_) => return Err(io::ErrorKind::NotConnected.into()),
                 Kind::Uring(listener) => listener.accept().await,
                 Kind::Epoll(listener) => listener.accept().await,
                 #[cfg(feature = "simulation")]

@@ -3,6 +3,7 @@
 mod common;
 
 use std::cell::Cell;
+use std::io::ErrorKind;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -17,6 +18,25 @@ async fn echo(socket: Socket) {
             .send(vec![SendChunk::Bytes(buf.split().freeze())])
             .await
             .expect("send");
+    }
+}
+
+on_both! {
+    /// Breaks in production: a starting broker holds its clients, or another process takes its port meanwhile.
+    async fn a_reserved_port_refuses_connections_and_other_listeners() {
+        let mut address = any_port();
+        // The second round finds the first one's connection in TIME_WAIT.
+        for _ in 0..2 {
+            let mut listener = Listener::reserve(address).expect("free");
+            address = listener.local_addr();
+            let refusal = Socket::connect(address).await.err().map(|error| error.kind());
+            assert_eq!(refusal, Some(ErrorKind::ConnectionRefused));
+            assert_eq!(Listener::reserve(address).err().map(|error| error.kind()), Some(ErrorKind::AddrInUse));
+            listener.listen().expect("listens");
+            let client = Socket::connect(address).await.expect("connects");
+            drop(listener.accept().await.expect("accepts"));
+            assert_eq!(client.recv(&mut BytesMut::new()).await.expect("its end"), 0);
+        }
     }
 }
 

@@ -14,7 +14,7 @@ use metadata::service::Registrar;
 use net::listener::Listener;
 use node::Node;
 use node::cluster::tls::BrokerTls;
-use node::machine::address;
+use node::machine::address::{self, ListenError};
 use reactor::Task;
 use security::listeners::{
     AuthenticationTable, Entrance, Entrances, ListenerAuthentication, OpenError, advertised, open,
@@ -56,7 +56,7 @@ struct Open {
 }
 
 enum State {
-    /// Clients wait until the broker is ready.
+    /// Connections are refused until the broker serves, so that clients try another broker at once.
     Bound(Listener),
     Accepting(Task<()>),
 }
@@ -106,17 +106,17 @@ impl OpenListeners {
     ) -> Result<(), OpenError> {
         let name = &address.name;
         let (address, socket) = match spare {
-            None => (address.clone(), address::bind(&address.endpoint).await?),
+            None => (address.clone(), address::reserve(&address.endpoint).await?),
             Some((known, socket)) if known == *address => (known, socket),
             Some((known, socket)) => {
                 let port = socket.local_addr().port();
                 drop(socket); // it may be in the way of the new address
-                match address::bind(&address.endpoint).await {
+                match address::reserve(&address.endpoint).await {
                     Ok(new) => (address.clone(), new),
                     Err(error) => {
                         tracing::error!(%error, "the listener stays on the address of this start, {known}");
                         let host = known.endpoint.host.clone();
-                        (known, address::bind(&Endpoint { host, port }).await?)
+                        (known, address::reserve(&Endpoint { host, port }).await?)
                     }
                 }
             }
@@ -289,20 +289,25 @@ impl OpenListeners {
         }
     }
 
-    /// Accepts clients.
-    pub fn accept(&mut self, node: &Arc<Node>, main: &Rc<Router>) {
-        let open = std::mem::take(&mut self.open);
-        let accepting = open.into_iter().map(|(name, open)| {
-            let state = match open.state {
-                State::Bound(socket) => {
-                    let accepting = accept::accept(socket, name.clone(), node.clone(), main.clone());
-                    State::Accepting(reactor::spawn(accepting))
+    /// Accepts clients. A listener whose port another program has taken meanwhile is closed, and [`follow`](Self::follow) tries again.
+    pub fn accept(&mut self, node: &Arc<Node>, main: &Rc<Router>) -> Result<(), ListenError> {
+        let mut outcome = Ok(());
+        for (name, mut open) in std::mem::take(&mut self.open) {
+            if let State::Bound(mut socket) = open.state {
+                if let Err(error) = address::listen(&mut socket) {
+                    if let Some(tls) = open.tls {
+                        tls.end();
+                    }
+                    self.failures.insert(name, error.to_string());
+                    outcome = Err(error);
+                    continue;
                 }
-                accepting => accepting,
-            };
-            (name, Open { state, ..open })
-        });
-        self.open = accepting.lean_collect();
+                let accepting = accept::accept(socket, name.clone(), node.clone(), main.clone());
+                open.state = State::Accepting(reactor::spawn(accepting));
+            }
+            self.open.insert(name, open);
+        }
+        outcome
     }
 
     /// Follows the broker's configuration until the broker ends. Expects that clients are accepted.
@@ -324,7 +329,10 @@ impl OpenListeners {
             };
             self.change(&node.config, overrides, closing).await;
             self.publish(&node);
-            self.accept(&node, &main);
+            if let Err(error) = self.accept(&node, &main) {
+                tracing::error!(%error, "a listener cannot be opened; trying again");
+                self.publish(&node);
+            }
             let advertised = node.listeners.advertised();
             if registered == advertised {
                 continue;

@@ -137,33 +137,38 @@ async fn join(
     joining: impl Future<Output = Result<BrokerEpoch, CallError>>,
     is_registered: oneshot::Receiver<()>,
     is_cluster: bool,
-    accept_clients: impl FnOnce(),
+    accept_clients: impl FnOnce() -> Result<(), ServeError>,
 ) -> Result<(), ServeError> {
     let joining = pin!(joining);
     if !is_cluster {
         joining.await.map_err(ServeError::Registration)?;
-        accept_clients();
-        return Ok(());
+        return accept_clients();
     }
     // In a cluster, accept connections before the controller unfences this broker: followers may need to copy
     // from it. But first the shards must know the new registration. Otherwise they would name this broker as
     // the leader of its previous process's partitions, and append to those without other replicas in the old epoch.
     match select(is_registered, joining).await {
         Either::Left((_, joining)) => {
-            accept_clients();
+            accept_clients()?;
             joining.await.map_err(ServeError::Registration)?;
         }
         Either::Right((joined, _)) => {
             joined.map_err(ServeError::Registration)?;
-            accept_clients();
+            accept_clients()?;
         }
     }
     Ok(())
 }
 
 /// Starts to accept clients.
-fn accept_clients(mut listeners: OpenListeners, registrar: Registrar, node: &Arc<Node>, main: &Rc<Router>) {
-    listeners.accept(node, main);
+fn accept_clients(
+    mut listeners: OpenListeners,
+    registrar: Registrar,
+    node: &Arc<Node>,
+    main: &Rc<Router>,
+) -> Result<(), ServeError> {
+    listeners.accept(node, main)?;
     reactor::spawn(listeners.follow(node.clone(), main.clone(), registrar)).detach();
     reactor::spawn(accept::enforce_limit(node.admissions.clone(), main.clone())).detach();
+    Ok(())
 }

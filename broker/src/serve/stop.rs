@@ -36,7 +36,7 @@ pub(super) async fn stop(process: &Process, mut broker: Launched, ending: Ending
         Ending::Unregistered => None,
         Ending::Asked | Ending::Failed(_) => process.session.broker_epoch(),
     };
-    let epoch = epoch.unwrap_or(BrokerEpoch(-1));
+    let epoch = epoch.unwrap_or(BrokerEpoch::NONE);
     let stopped = stop_shards(main, broker.shards, &broker.directories, epoch).await;
     drop(broker.services);
     if let Ending::Failed(error) = ending {

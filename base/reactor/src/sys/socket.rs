@@ -69,19 +69,32 @@ fn congestion_control(socket: &OwnedFd) -> io::Result<[u8; 16]> {
     option(socket, libc::IPPROTO_TCP, libc::TCP_CONGESTION)
 }
 
-pub(crate) fn listen(address: SocketAddr) -> io::Result<OwnedFd> {
+/// A socket that has the address to itself, and refuses connections until [`listen`].
+pub(crate) fn reserve(address: SocketAddr) -> io::Result<OwnedFd> {
     // `stream` sets NODELAY here too: accepted sockets inherit it, which saves one system call for each.
     let socket = stream(&address)?;
     unpace_on_loopback(&socket, &address);
-    set_option(&socket, libc::SOL_SOCKET, libc::SO_REUSEADDR, &ON)?;
     if address.is_ipv6() {
         // Set explicitly, because a system setting may exclude IPv4 connections from the wildcard address.
         set_option(&socket, libc::IPPROTO_IPV6, libc::IPV6_V6ONLY, &OFF)?;
     }
-    bind(&socket, address)?;
-    // SAFETY: no pointers.
-    check(unsafe { libc::listen(socket.as_raw_fd(), BACKLOG) })?;
+    // Sockets with SO_REUSEADDR share a port until one listens. So it is set only to get past the connections of an earlier process.
+    match bind(&socket, address) {
+        Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
+            set_option(&socket, libc::SOL_SOCKET, libc::SO_REUSEADDR, &ON)?;
+            bind(&socket, address)?;
+            set_option(&socket, libc::SOL_SOCKET, libc::SO_REUSEADDR, &OFF)?;
+        }
+        bound => bound?,
+    }
     Ok(socket)
+}
+
+pub(crate) fn listen(socket: &OwnedFd) -> io::Result<()> {
+    // Accepted sockets inherit the option, so that the next process can bind while they linger.
+    set_option(socket, libc::SOL_SOCKET, libc::SO_REUSEADDR, &ON)?;
+    // SAFETY: no pointers.
+    check(unsafe { libc::listen(socket.as_raw_fd(), BACKLOG) }).map(drop)
 }
 
 fn bind(socket: &OwnedFd, address: SocketAddr) -> io::Result<()> {
@@ -290,6 +303,11 @@ fn from_os(storage: &libc::sockaddr_storage) -> io::Result<SocketAddr> {
 mod tests {
     use super::*;
 
+    fn listening(address: SocketAddr) -> io::Result<OwnedFd> {
+        let socket = reserve(address)?;
+        listen(&socket).map(|()| socket)
+    }
+
     fn no_delay(socket: &OwnedFd) -> bool {
         let value = option(socket, libc::IPPROTO_TCP, libc::TCP_NODELAY).expect("getsockopt");
         i32::from_ne_bytes(value) != 0
@@ -301,7 +319,7 @@ mod tests {
     fn sockets_have_no_delay_and_keep_their_addresses() {
         for ip in ["127.0.0.1:0", "[::1]:0"] {
             let address: SocketAddr = ip.parse().expect("an address");
-            let Ok(listener) = listen(address) else {
+            let Ok(listener) = listening(address) else {
                 assert!(address.is_ipv6(), "a machine may lack IPv6, but not IPv4");
                 continue;
             };
@@ -327,7 +345,7 @@ mod tests {
     /// address either way.
     #[test]
     fn the_ipv6_wildcard_accepts_ipv4_connections() {
-        let listener = match listen((Ipv6Addr::UNSPECIFIED, 0).into()) {
+        let listener = match listening((Ipv6Addr::UNSPECIFIED, 0).into()) {
             Ok(listener) => listener,
             Err(error) => return crate::skip_test(format!("no IPv6: {error}")),
         };

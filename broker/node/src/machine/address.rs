@@ -27,8 +27,23 @@ pub async fn listen_admin(config: &BrokerConfig) -> Result<Option<Listener>, Lis
 pub const PREDECESSOR_TIMEOUT: Duration = Duration::from_secs(3);
 const BIND_AGAIN_AFTER: Duration = Duration::from_millis(20);
 
-/// Binds the first address of the host. An empty host means all addresses of this machine. As in Kafka, so does `0.0.0.0`.
+/// [Reserves](reserve) the address, and listens at once.
 pub async fn bind(endpoint: &Endpoint) -> Result<Listener, ListenError> {
+    let mut listener = reserve(endpoint).await?;
+    listen(&mut listener)?;
+    Ok(listener)
+}
+
+pub fn listen(listener: &mut Listener) -> Result<(), ListenError> {
+    listener.listen().map_err(|source| ListenError {
+        address: listener.local_addr().to_string(),
+        source,
+    })
+}
+
+/// Binds the first address of the host. An empty host means all addresses of this machine. As in Kafka, so does `0.0.0.0`. Connections
+/// are refused until [`listen`].
+pub async fn reserve(endpoint: &Endpoint) -> Result<Listener, ListenError> {
     let failed = |source| ListenError {
         address: endpoint.to_string(),
         source,
@@ -46,7 +61,7 @@ pub async fn bind(endpoint: &Endpoint) -> Result<Listener, ListenError> {
     loop {
         let bound = match address {
             Some(address) if address.ip() == Ipv4Addr::UNSPECIFIED => bind_ipv4_and_more(endpoint.port),
-            Some(address) => Listener::bind(address),
+            Some(address) => Listener::reserve(address),
             None => bind_everywhere(endpoint.port),
         };
         match bound {
@@ -60,9 +75,9 @@ pub async fn bind(endpoint: &Endpoint) -> Result<Listener, ListenError> {
 
 /// The wildcard of IPv6 accepts IPv4, too. Some kernels lack IPv6.
 fn bind_everywhere(port: u16) -> io::Result<Listener> {
-    match Listener::bind((Ipv6Addr::UNSPECIFIED, port).into()) {
+    match Listener::reserve((Ipv6Addr::UNSPECIFIED, port).into()) {
         Err(error) if error.kind() != io::ErrorKind::AddrInUse => {
-            Listener::bind((Ipv4Addr::UNSPECIFIED, port).into())
+            Listener::reserve((Ipv4Addr::UNSPECIFIED, port).into())
         }
         bound => bound,
     }
@@ -70,7 +85,7 @@ fn bind_everywhere(port: u16) -> io::Result<Listener> {
 
 /// Includes IPv6, unless another socket has this port there.
 fn bind_ipv4_and_more(port: u16) -> io::Result<Listener> {
-    let ipv4 = || Listener::bind((Ipv4Addr::UNSPECIFIED, port).into());
+    let ipv4 = || Listener::reserve((Ipv4Addr::UNSPECIFIED, port).into());
     bind_everywhere(port).or_else(|_| {
         // A predecessor may have closed its socket only now. It must not leave this broker without IPv6.
         drop(ipv4()?);

@@ -26,7 +26,7 @@ pub enum OpenError {
     Kerberos(#[from] KerberosError),
 }
 
-/// Clients can connect, and wait until somebody accepts them.
+/// A socket with its TLS and its authentication.
 pub struct OpenListener {
     pub socket: Listener,
     pub authentication: Option<Arc<ListenerAuthentication>>,
@@ -81,7 +81,7 @@ pub async fn try_out(wanted: ClientListeners, open: &ClientListeners) -> Result<
         .collect();
     for listener in wanted.bound.iter().filter(|one| !has(open, &one.name)) {
         if !closing.contains(&listener.endpoint.port) {
-            drop(address::bind(&listener.endpoint).await?);
+            drop(address::reserve(&listener.endpoint).await?);
         }
         let security = wanted.security.get(&listener.name);
         let sasl = security.and_then(|security| security.sasl.as_ref());

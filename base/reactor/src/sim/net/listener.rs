@@ -17,6 +17,7 @@ pub(super) struct Backlog {
     process: ProcessId,
     /// Bound to 127.0.0.1.
     is_loopback: bool,
+    is_listening: bool,
     waiting: VecDeque<ConnectionId>,
     acceptor: Option<Waker>,
 }
@@ -49,6 +50,7 @@ impl SimListener {
             let backlog = Backlog {
                 process,
                 is_loopback: ip.is_loopback(),
+                is_listening: false,
                 waiting: VecDeque::new(),
                 acceptor: None,
             };
@@ -61,6 +63,14 @@ impl SimListener {
             port,
         };
         Ok((listener, SocketAddr::new(ip, port)))
+    }
+
+    pub(crate) fn listen(&self) -> io::Result<()> {
+        self.net.with(|state| {
+            let backlog = state.listeners.get_mut(&(self.host, self.port));
+            backlog.ok_or(io::ErrorKind::NotConnected)?.is_listening = true;
+            Ok(())
+        })
     }
 
     /// Waits for the next connection. Returns its id and the client's address.
@@ -104,7 +114,7 @@ impl State {
     pub(super) fn listens_on(&self, host: HostId, port: u16, is_loopback: bool) -> bool {
         self.listeners
             .get(&(host, port))
-            .is_some_and(|backlog| !backlog.is_loopback || is_loopback)
+            .is_some_and(|backlog| backlog.is_listening && (!backlog.is_loopback || is_loopback))
     }
 
     pub(super) fn is_backlog_full(&self, host: HostId, port: u16) -> bool {
