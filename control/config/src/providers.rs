@@ -67,6 +67,16 @@ impl Providers<'_> {
         Ok(resolved + rest)
     }
 
+    /// The file that a value stands for, if it is nothing but one reference to a whole file.
+    pub fn whole_file(&self, value: &str) -> Option<PathBuf> {
+        let reference = value.trim().strip_prefix("${")?.strip_suffix('}')?;
+        let (provider, place) = reference.split_once(':').filter(|_| !reference.contains('}'))?;
+        let (path, file) = place.split_once(':')?;
+        let is_declared = self.names().any(|known| known == provider);
+        let is_directory = is_declared && matches!(self.class(provider), Ok(Class::Directory));
+        Some(self.allowed_path(provider, path).ok()?.join(file)).filter(|_| is_directory)
+    }
+
     /// `place` is `path:key` or `key`.
     fn find(&self, provider: &str, place: &str, environment: &Environment) -> Result<String, String> {
         match (

@@ -30,6 +30,7 @@ use super::scope::{self, Scope, ScopedName};
 use super::section::reason;
 use super::security::SecurityProtocol;
 use super::table;
+use super::tls;
 
 /// Origin of a setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -219,8 +220,14 @@ impl Settings {
         let declared = self.values.clone();
         let mut problems = Vec::new();
         for (name, value) in &mut self.values {
-            match Providers(&declared).resolve(name, value, environment) {
-                Ok(resolved) => *value = resolved,
+            let providers = Providers(&declared);
+            match providers.resolve(name, value, environment) {
+                Ok(resolved) => {
+                    *value = match providers.whole_file(value) {
+                        Some(file) => tls::with_source_file(name, resolved, &file),
+                        None => resolved,
+                    }
+                }
                 Err(error) => problems.push(Problem {
                     origin: self.origins.get(name).copied(),
                     error,

@@ -1,7 +1,7 @@
 //! The `ssl.*` properties. Brokers have them for each listener, and clients for their connections.
 
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use super::error::ConfigError;
 use super::read::Reader;
@@ -33,6 +33,8 @@ impl fmt::Debug for Secret {
 pub enum KeyStore {
     /// In the configuration itself.
     Pem { key: Secret, chain: Secret },
+    /// Two PEM files that a config provider names, as in a Kubernetes Secret.
+    PemFiles { key: PathBuf, chain: PathBuf },
     /// One PEM file with the key and the certificates.
     PemFile(PathBuf),
     /// JKS or PKCS12.
@@ -90,11 +92,12 @@ impl ListenerTls {
     }
 
     fn read(reader: &Reader<'_>, protocol: SecurityProtocol) -> Result<ListenerTls, ConfigError> {
-        let stores = TlsSettings::read(&|name| match reader.value(name)? {
+        let mut stores = TlsSettings::read(&|name| match reader.value(name)? {
             Value::Text(text) | Value::Password(text) => Some(text),
             Value::List(elements) => Some(elements.join(",")),
             Value::Boolean(_) | Value::Integer(_) | Value::Double(_) => None,
         })?;
+        stores.follow_source_files();
         if stores.keystore.is_none() {
             return conflict(
                 "A TLS listener needs a private key and a certificate: set ssl.keystore.location",
@@ -140,7 +143,44 @@ const JAVA_ONLY: [&str; 3] = [
 
 const PEM: &str = "PEM";
 
+/// The properties whose value is PEM.
+const PEM_PROPERTIES: [&str; 3] = [
+    "ssl.keystore.key",
+    "ssl.keystore.certificate.chain",
+    "ssl.truststore.certificates",
+];
+
+/// Begins a comment, which readers of PEM ignore. As a part of the value, the file's name follows the rules of layers and prefixes.
+const SOURCE_COMMENT: &str = "# A config provider has read ";
+
+/// The value of a property that a config provider has read from `file`. If it is PEM, a listener can read that file again.
+pub(super) fn with_source_file(name: &str, value: String, file: &Path) -> String {
+    match PEM_PROPERTIES.iter().any(|known| name.ends_with(known)) {
+        true => format!("{SOURCE_COMMENT}{}\n{value}", file.display()),
+        false => value,
+    }
+}
+
+fn source_file(pem: &Secret) -> Option<PathBuf> {
+    let (file, _) = pem.reveal().strip_prefix(SOURCE_COMMENT)?.split_once('\n')?;
+    Some(file.into())
+}
+
 impl TlsSettings {
+    /// Replaces texts that came from files by those files. Otherwise a renewal would change the CA, but not the certificate.
+    fn follow_source_files(&mut self) {
+        if let Some(KeyStore::Pem { key, chain }) = &self.keystore
+            && let (Some(key), Some(chain)) = (source_file(key), source_file(chain))
+        {
+            self.keystore = Some(KeyStore::PemFiles { key, chain });
+        }
+        if let Some(TrustStore::Pem(text)) = &self.truststore
+            && let Some(file) = source_file(text)
+        {
+            self.truststore = Some(TrustStore::PemFile(file));
+        }
+    }
+
     /// Reads the properties with their names in Kafka. `get` returns `None` for those that are not set and have no default.
     /// The rules and most of the texts are Kafka's.
     pub fn read(get: &dyn Fn(&'static str) -> Option<String>) -> Result<TlsSettings, ConfigError> {

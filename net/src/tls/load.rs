@@ -26,21 +26,28 @@ pub enum LoadError {
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Files {
     keystore: Vec<u8>,
+    /// Empty unless the certificates have a file of their own.
+    chain: Vec<u8>,
     truststore: Vec<u8>,
 }
 
 impl Files {
     /// Blocks the thread until the files are read.
     pub fn read(settings: &TlsSettings) -> Result<Files, LoadError> {
-        let keystore = match &settings.keystore {
-            Some(KeyStore::PemFile(path) | KeyStore::Java { path, .. }) => read(path)?,
-            Some(KeyStore::Pem { .. }) | None => Vec::new(),
+        let (keystore, chain) = match &settings.keystore {
+            Some(KeyStore::PemFiles { key, chain }) => (read(key)?, read(chain)?),
+            Some(KeyStore::PemFile(path) | KeyStore::Java { path, .. }) => (read(path)?, Vec::new()),
+            Some(KeyStore::Pem { .. }) | None => (Vec::new(), Vec::new()),
         };
         let truststore = match &settings.truststore {
             Some(TrustStore::PemFile(path) | TrustStore::Java { path, .. }) => read(path)?,
             Some(TrustStore::Pem(_)) | None => Vec::new(),
         };
-        Ok(Files { keystore, truststore })
+        Ok(Files {
+            keystore,
+            chain,
+            truststore,
+        })
     }
 }
 
@@ -63,6 +70,15 @@ pub fn load(settings: &TlsSettings, files: &Files) -> Result<Loaded, LoadError> 
         KeyStore::Pem { key, chain } => pem_identity(key.reveal(), chain.reveal(), key_password)
             .and_then(usable)
             .map_err(in_property("ssl.keystore.key and ssl.keystore.certificate.chain")),
+        KeyStore::PemFiles { key, chain } => {
+            let (key_text, chain_text) = (
+                decode_text_lossy(&files.keystore),
+                decode_text_lossy(&files.chain),
+            );
+            pem_identity(&key_text, &chain_text, key_password)
+                .and_then(usable)
+                .map_err(in_property(&format!("{} and {}", key.display(), chain.display())))
+        }
         KeyStore::PemFile(path) => {
             let text = decode_text_lossy(&files.keystore);
             pem_identity(&text, &text, key_password)
@@ -133,6 +149,7 @@ mod tests {
         for bytes in [text.into_bytes(), utf_16] {
             let files = Files {
                 keystore: bytes.clone(),
+                chain: Vec::new(),
                 truststore: bytes,
             };
             let loaded = load(&settings, &files).expect("valid");

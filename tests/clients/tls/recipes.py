@@ -120,7 +120,21 @@ def recipes(t, made):
             assert f'ringlog_certificates_expired{{listener="{listener}",store="keystore"}} {count}' in metrics, listener
 
     providers = {"config.providers": "dir", "config.providers.dir.class": "org.apache.kafka.common.config.provider.DirectoryConfigProvider"}
-    provided = {"ssl.keystore.type": "PEM", "ssl.keystore.key": f"${{dir:{home}:broker.key}}",
-                "ssl.keystore.certificate.chain": f"${{dir:{home}:broker.pem}}"}
-    with t.case("a config provider gives a listener its key"), serving(t, provided, settings=providers) as (_, [port]):
-        assert is_served(port)
+    (secret := home / "secret").mkdir()
+    provided = {"ssl.keystore.type": "PEM", "ssl.keystore.key": f"${{dir:{secret}:tls.key}}", "ssl.truststore.type": "PEM",
+                "ssl.keystore.certificate.chain": f"${{dir:{secret}:tls.crt}}", "ssl.truststore.certificates": f"${{dir:{secret}:ca.crt}}"}
+
+    def renew(name):
+        """Writes a self-signed certificate, as the three files of a Kubernetes Secret."""
+        both = certify(made, name, None, "P-256")
+        for entry, ending in [("tls.key", "key"), ("tls.crt", "pem"), ("ca.crt", "pem")]:
+            (secret / entry).write_text((home / f"{name}.{ending}").read_text())
+        return both
+
+    first = renew("first")
+    with t.case("a config provider gives a listener its key, certificate and CA, and a renewal changes all three"), \
+            serving(t, provided | mutual, settings=providers) as (broker, [port]):
+        assert is_served(port, first)
+        second = renew("second")
+        wait_until(lambda: is_served(port, second), "the new CA")
+        assert not is_served(port, first) and 'store="keystore",subject="CN=second"' in broker.http("/metrics")[1]

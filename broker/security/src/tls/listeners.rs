@@ -276,8 +276,11 @@ impl Watch {
             self.certificates.note_expired(&self.listener);
             reactor::sleep(RELOAD_INTERVAL).await;
             let stores = self.settings.stores.clone();
-            let files = match reactor::background(move || Files::read(&stores)).await {
-                Ok(files) => files,
+            let read_twice = move || Ok::<_, LoadError>((Files::read(&stores)?, Files::read(&stores)?));
+            let files = match reactor::background(read_twice).await {
+                // A renewal between two files would give the old certificate the new CA.
+                Ok((first, second)) if first != second => continue,
+                Ok((files, _)) => files,
                 Err(error) => {
                     // While a tool replaces a file, it may be missing. The next look finds it.
                     failures += 1;
