@@ -91,7 +91,7 @@ PRINTING = {
 }
 # Commands that run until they are stopped, or need several brokers.
 OTHERS = {"serve", "bench ceiling", "cluster quorum", "cluster unregister", "cluster add-voter", "cluster remove-voter",
-          "cluster rebuild-quorum", "cluster move-store", "cluster restore-store"}
+          "cluster may-stop", "cluster rebuild-quorum", "cluster move-store", "cluster restore-store"}
 # Commands that need an open transaction or authentication: see tests/inspection.
 OTHERS |= {"transaction describe", "transaction abort", "token create", "token list", "token renew", "token expire"}
 # It needs the result of a run: see tests/records.

@@ -59,6 +59,10 @@ def traffic(t, page, consoles):
         assert_text(page)
         assert_fits(page)
         assert page.request.get("broker-configs?id=2&json=1").json() == shell.json("config describe --broker 2")
+        page.get_by_role("link", name="Before a stop").click()
+        expect(page.get_by_role("region", name="Cost of a stop")).to_contain_text("It may")
+        assert_fits(page)
+        assert page.request.get("broker-stop?id=2&json=1").json().keys() == {"nodes", "may_stop", "costs"}
         assert [page.request.get(f"broker?id={wrong}").status for wrong in ["9", "two", ""]] == [404, 400, 400]
 
 

@@ -1,4 +1,4 @@
-"""`ringlog probe`, and /in-sync: a rolling update must wait for replicas that catch up, and for no others."""
+"""`ringlog probe`, /in-sync and `cluster may-stop`: a rolling update must wait for replicas that catch up, and for no others."""
 
 import json
 
@@ -32,6 +32,11 @@ def in_sync(t, cluster):
     def ringlog(*words, **more):
         return command([RINGLOG, *words, "--bootstrap", cluster.bootstrap], **more)
 
+    def stop_costs(node, *more):
+        """The exit code of `may-stop`, and what it says of the topic."""
+        code, out, _ = ringlog("cluster", "may-stop", node.id, "--json", *more, check=False)
+        return code, [(cost["code"], cost["temporary"]) for cost in json.loads(out)["costs"] if f"{TOPIC}-0" in cost["partitions"]]
+
     cluster.create_topic(TOPIC, partitions=1, replicas=2)
     leader = cluster[cluster.leader_of(TOPIC)]
     [follower] = [cluster[number] for number in cluster.metadata(TOPIC).partitions[TOPIC, 0].replicas if number != leader.id]
@@ -56,6 +61,12 @@ def in_sync(t, cluster):
         await_verdict(follower, 1, "replicas that are not in sync: 1 of ")
         assert probe(follower, "ready")[0] == 0 and probe(leader, "in-sync")[0] == 0
 
+    with t.case("the leader may not stop until its follower has caught up"):
+        assert stop_costs(leader) == (3, [("offline_partitions", True)])
+        assert stop_costs(follower)[1] == []
+        code, _, said = ringlog("cluster", "may-stop", 99, check=False)
+        assert code == 1 and "neither a broker nor a voter" in said, said
+
     with t.case("a partition without a leader holds up no rolling update"):
         assert leader.stop() == 0
         await_verdict(follower, 0, "not waiting for replicas of partitions without a leader: 1")
@@ -66,6 +77,12 @@ def in_sync(t, cluster):
         ringlog("config", "unset", "--topic", TOPIC, "follower.replication.throttled.replicas")
         await_verdict(follower, 0, "in sync\n")
         assert follower.id in cluster.metadata(TOPIC, of=follower).partitions[TOPIC, 0].isr
+
+    with t.case("may-stop does not wait for a cost that follows from a topic's design"):
+        ringlog("config", "set", "--topic", TOPIC, "min.insync.replicas=2")
+        wait_until(lambda: stop_costs(leader, "--wait", "10m") == (4, [("under_min_isr", False)]), "the new minimum")
+        ringlog("config", "set", "--topic", TOPIC, "min.insync.replicas=1")
+        wait_until(lambda: stop_costs(leader)[1] == [], "the former minimum")
 
     with t.case("a replica that a reassignment is adding holds up no rolling update"):
         plan = leader.home / "plan.json"

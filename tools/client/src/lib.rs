@@ -89,7 +89,7 @@ pub use group::{
 pub use group::{Commits, FoundCommits, GroupListing, LagPoint, TimeLags};
 pub use health::{
     AddedReplicas, Broker, Directory, Health, MetadataLog, MirrorLag, Note, Observation, Reason, Status,
-    Verdict,
+    StopCheck, StopCost, Verdict,
 };
 pub use http::{AdminPort, PageError};
 pub use listing::TopicListing;

@@ -129,7 +129,7 @@ impl Health {
     }
 }
 
-fn explain(view: &mut View, subjects: &[String], action: &str) {
+pub(super) fn explain(view: &mut View, subjects: &[String], action: &str) {
     if !subjects.is_empty() {
         view.line(&[(Style::Plain, "  "), (Style::Plain, &listed(subjects))]);
     }

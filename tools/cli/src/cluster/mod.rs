@@ -10,6 +10,7 @@ mod health;
 mod info;
 mod log;
 mod log_dirs;
+mod may_stop;
 mod quorum;
 mod store;
 mod unregister;
@@ -27,6 +28,10 @@ pub enum ClusterAction {
     Info(info::Info),
     /// Tell whether the cluster is healthy, why not, and what to do. Exits with 3 if it is degraded, and with 4 if unavailable.
     Health(health::Health),
+    /// Tell whether a broker may stop now, or which partitions and quorum its stop would cost.
+    ///
+    /// Exits with 3 if it must wait for other replicas or voters, and with 4 if waiting does not help, as for a topic with one replica.
+    MayStop(may_stop::MayStop),
     /// List brokers, with the number of partitions that they lead.
     Brokers(brokers::Brokers),
     /// Show the traffic, latency and processor load of each broker, and the clients that quotas delay now.
@@ -75,6 +80,7 @@ impl ClusterAction {
         match self {
             Self::Info(action) => action.run(),
             Self::Health(action) => action.run(),
+            Self::MayStop(action) => action.run(),
             Self::Brokers(action) => action.run(),
             Self::Activity(action) => action.run(),
             Self::Log(action) => action.run(),

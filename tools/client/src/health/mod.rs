@@ -1,10 +1,12 @@
-//! The health of a cluster: numbers that sum it up, and a verdict with reasons.
+//! The health of a cluster: numbers that sum it up, a verdict with reasons, and whether a broker may stop.
 
 mod added_replicas;
 mod mirrors;
 mod moves;
 mod notes;
 mod observation;
+mod reasons;
+mod stop_check;
 mod summary;
 mod verdict;
 
@@ -12,5 +14,6 @@ pub use added_replicas::AddedReplicas;
 pub use mirrors::MirrorLag;
 pub use notes::Note;
 pub use observation::{Directory, Observation};
+pub use stop_check::{StopCheck, StopCost};
 pub use summary::{Broker, Health, MetadataLog};
 pub use verdict::{Reason, Status, Verdict};

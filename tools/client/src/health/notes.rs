@@ -4,7 +4,7 @@ use balancer::{Obstacle, RackLoss};
 use config::SettingDifference;
 use serde_json::{Value, json};
 
-use super::{Observation, verdict};
+use super::{Observation, reasons};
 use crate::{Partition, Topic};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,7 +63,7 @@ fn rack_losses(seen: &Observation) -> Vec<Note> {
         return Vec::new();
     };
     let notes = loss.racks().into_iter().filter_map(|rack| {
-        let partitions = verdict::partitions(seen, |topic, partition| {
+        let partitions = reasons::partitions(seen, |topic, partition| {
             // A topic whose configs the user may not read needs at least one replica.
             let minimum = || seen.min_insync_replicas.get(&topic.name).copied().unwrap_or(1);
             let original = || Vec::from_iter(seen.added_replicas.original_replicas(topic, partition));

@@ -105,7 +105,7 @@ impl Cluster {
     }
 }
 
-async fn observe_now(cluster: &Cluster) -> Result<Observation, AskError> {
+pub(super) async fn observe_now(cluster: &Cluster) -> Result<Observation, AskError> {
     let mut seen = Observation::default();
     let registered = cluster.registered_brokers().await?;
     // A broker that is about to fail, or has just restarted, shows in the partitions later than here. So they come last.
@@ -330,14 +330,8 @@ impl Observation {
     async fn ask_configs(&mut self, cluster: &Cluster) -> Result<(), AskError> {
         let topics = self.topics.iter();
         let short = topics.filter(|topic| self.added_replicas.is_short(topic));
-        for (topic, minimum) in min_insync_replicas(cluster, short.collect()).await? {
-            match minimum {
-                Err(error) if error.is_forbidden() => self.lacks_permission = true,
-                minimum => self
-                    .min_insync_replicas
-                    .extend(minimum?.map(|minimum| (topic, minimum))),
-            }
-        }
+        let minimums = min_insync_replicas(cluster, short.collect()).await?;
+        self.note_minimums(minimums)?;
         // Only notes need these, so a failure changes no verdict.
         let mut crowded = crowded_topics(self);
         crowded.retain(|topic| !self.min_insync_replicas.contains_key(&topic.name));
@@ -348,12 +342,27 @@ impl Observation {
         self.min_insync_replicas.extend(known);
         Ok(())
     }
+
+    pub(super) fn note_minimums(&mut self, minimums: Vec<Minimum>) -> Result<(), AskError> {
+        for (topic, minimum) in minimums {
+            match minimum {
+                Err(error) if error.is_forbidden() => self.lacks_permission = true,
+                minimum => self
+                    .min_insync_replicas
+                    .extend(minimum?.map(|minimum| (topic, minimum))),
+            }
+        }
+        Ok(())
+    }
 }
 
 /// A topic's name, and its `min.insync.replicas` if the broker tells it.
-type Minimum = (String, Result<Option<usize>, AskError>);
+pub(super) type Minimum = (String, Result<Option<usize>, AskError>);
 
-async fn min_insync_replicas(cluster: &Cluster, topics: Vec<&Topic>) -> Result<Vec<Minimum>, AskError> {
+pub(super) async fn min_insync_replicas(
+    cluster: &Cluster,
+    topics: Vec<&Topic>,
+) -> Result<Vec<Minimum>, AskError> {
     if topics.is_empty() {
         return Ok(Vec::new());
     }

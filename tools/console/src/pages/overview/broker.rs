@@ -29,6 +29,7 @@ pub fn tabs(id: i32) -> Vec<(&'static str, Link)> {
     vec![
         ("Activity", link(id)),
         ("Configs", Link::to("broker-configs").with("id", id)),
+        ("Before a stop", Link::to("broker-stop").with("id", id)),
     ]
 }
 

@@ -4,6 +4,7 @@ mod broker;
 mod brokers;
 mod configs;
 mod front;
+mod stop;
 mod survey;
 mod traffic;
 mod verdict;
@@ -16,5 +17,6 @@ pub const SECTION: Section = Section {
         route!(View "" => front::show),
         route!(View "broker" => broker::show),
         route!(View "broker-configs" => configs::show),
+        route!(View "broker-stop" => stop::show),
     ],
 };

@@ -67,7 +67,7 @@ fn subjects(reason: &Reason) -> Markup {
     }
 }
 
-fn topics(partitions: &[String]) -> Markup {
+pub fn topics(partitions: &[String]) -> Markup {
     listed(&by_topic(partitions), |((_, topic), count)| {
         html! { (html::link(&Link::topic(topic), topic)) " " small { "(" (number::grouped(*count)) ")" } }
     })

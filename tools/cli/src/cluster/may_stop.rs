@@ -1,0 +1,97 @@
+//! `ringlog cluster may-stop`.
+
+use std::time::Duration;
+
+use clap::Args;
+use client::{Status, StopCheck};
+use operations::duration::parse_interval;
+
+use super::health::explain;
+use crate::CliError;
+use crate::output::{self, Style, View};
+use crate::target::{Target, on_reactor};
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Args)]
+pub struct MayStop {
+    /// Brokers or dedicated controllers that would stop together.
+    #[arg(value_name = "ID", required = true, value_parser = clap::value_parser!(i32).range(0..))]
+    nodes: Vec<i32>,
+    /// Wait for missing replicas and voters, at most so long, like 90s or 5m.
+    #[arg(long, value_name = "DURATION", value_parser = parse_interval)]
+    wait: Option<Duration>,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl MayStop {
+    pub fn run(self) -> Result<(), CliError> {
+        let check = on_reactor(async {
+            let Some(wait) = self.wait else {
+                return self.check().await;
+            };
+            let mut last = Err(CliError::NoVerdict);
+            // At the deadline the last outcome stands.
+            let _ = reactor::timeout(wait, self.check_until_final(&mut last)).await;
+            last
+        })??;
+        self.view(&check).print();
+        if check.may_stop() {
+            return Ok(());
+        }
+        // The result decides the exit code, also if its reader has gone.
+        if let Err(error) = output::result() {
+            output::end(&error);
+        }
+        Err(CliError::Unhealthy(match check.should_wait() {
+            true => Status::Degraded,
+            false => Status::Unavailable,
+        }))
+    }
+
+    async fn check(&self) -> Result<StopCheck, CliError> {
+        Ok(self.target.connect().await?.check_stop(&self.nodes).await?)
+    }
+
+    async fn check_until_final(&self, last: &mut Result<StopCheck, CliError>) {
+        let mut told = String::new();
+        loop {
+            *last = self.check().await;
+            let obstacle = match &*last {
+                Ok(check) => {
+                    let temporary = check.costs.iter().find(|cost| cost.is_temporary);
+                    temporary.map(|cost| cost.problem.to_owned())
+                }
+                Err(CliError::Ask(error)) if error.is_retriable() => Some(error.to_string()),
+                Err(_) => None,
+            };
+            let Some(obstacle) = obstacle else {
+                return;
+            };
+            if obstacle != told {
+                output::note(&format!("ringlog: waiting: {obstacle}"));
+                told = obstacle;
+            }
+            reactor::sleep(CHECK_INTERVAL).await;
+        }
+    }
+
+    fn view(&self, check: &StopCheck) -> View {
+        if self.target.json {
+            return View::json(&check.to_json());
+        }
+        let style = |is_temporary| if is_temporary { Style::Warning } else { Style::Bad };
+        let mut view = View::text();
+        match check.may_stop() {
+            true => view.line(&[(Style::Good, &check.headline())]),
+            false => view.line(&[(style(check.should_wait()), &check.headline())]),
+        }
+        for cost in &check.costs {
+            view.line(&[]);
+            view.line(&[(style(cost.is_temporary), cost.problem)]);
+            explain(&mut view, &cost.partitions, cost.action);
+        }
+        view
+    }
+}
