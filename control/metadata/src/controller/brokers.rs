@@ -1,6 +1,7 @@
 //! Registers, unfences, fences and unregisters brokers.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use super::balance;
 use super::decider::{Context, Controller, Decision};
@@ -17,6 +18,10 @@ use types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, LeanCollect, UuidText
 
 /// Name of the listener that a broker registers for its control thread.
 pub const CONTROL_LISTENER: &str = "CONTROLLER";
+
+/// A new process may have another address, as a pod does. It should not lead while clients still use the former one: Kubernetes' DNS and
+/// the JVM each cache it for 30 s.
+const ADDRESS_CACHES: Duration = Duration::from_secs(60);
 
 impl Controller {
     /// A new process gets a new epoch and starts fenced. A repeated request of the same process keeps its
@@ -89,6 +94,10 @@ impl Controller {
                 context.liveness.fenced_for_failure(now, id);
             }
             context.liveness.registered(id);
+            context
+                .liveness
+                .leader_balance()
+                .postpone(context.now, ADDRESS_CACHES);
         }
         Ok(Decision {
             response: Response::RegisterBroker(RegisteredBroker { broker_epoch }),

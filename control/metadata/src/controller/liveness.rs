@@ -633,6 +633,13 @@ impl Timer {
         self.due = Some(now + CONTINUE_AFTER);
     }
 
+    /// The work waits at least for `delay`, or for one interval if that is shorter.
+    pub(super) fn postpone(&mut self, now: Instant, delay: Duration) {
+        if let (Some(due), Some(interval)) = (&mut self.due, self.interval) {
+            *due = (*due).max(now + delay.min(interval));
+        }
+    }
+
     /// Makes the work due now, because a change may have made it possible.
     pub(super) fn hurry(&mut self, now: Instant) {
         self.due = Some(now);

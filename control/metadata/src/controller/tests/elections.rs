@@ -117,6 +117,19 @@ fn leaders_return_to_preferred_replicas_automatically() {
     assert_eq!(cluster.shape("t", 0).0, Some(2), "disabled");
 }
 
+/// Breaks in production: a restarted pod leads while its name still resolves to its former address, and clients cannot write.
+#[test]
+fn leaders_do_not_return_within_a_minute_of_a_registration() {
+    let mut cluster = unbalanced();
+    cluster.liveness.took_over(cluster.now, &cluster.image, None);
+    cluster.pass(290_000, &[1, 2]);
+    cluster.register(4, 1, PreviousShutdown::Clean);
+    cluster.pass(59_000, &[1, 2]);
+    assert_eq!(cluster.shape("t", 0).0, Some(2));
+    cluster.pass(1000, &[1, 2]);
+    assert_eq!(cluster.shape("t", 0).0, Some(1));
+}
+
 #[test]
 fn many_elections_are_split_over_several_ticks() {
     // The store must also have time for other writes.
