@@ -20,6 +20,7 @@ mod overview;
 mod rebuild_quorum;
 mod restore_store;
 mod serve;
+mod setting_sources;
 mod shared_flags;
 mod stopped_broker;
 mod watchdog;

@@ -5,12 +5,12 @@ use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 
 use clap::Args;
-use cli::CliError;
-use config::{BrokerConfig, Environment, Settings, mounted_properties};
+use config::BrokerConfig;
 use logging::{Console, Log, Stream};
 use ringlog::serve::Serving;
 
 use crate::error::CommandError;
+use crate::setting_sources::SettingSources;
 
 /// Each flag sets a property. Variables override the file, flags override variables, and `--set` overrides flags.
 #[derive(Debug, Args)]
@@ -90,26 +90,6 @@ impl Serve {
     }
 
     fn serve(self) -> Result<(), CommandError> {
-        let mut settings = Settings::default();
-        let environment = Environment::of_process(reactor::disk::read);
-        let mounted = || self.kafka_environment.then(|| mounted_properties(&environment))?;
-        if let Some(path) = &self.file.or(self.config).or_else(mounted) {
-            let content = std::fs::read(path).map_err(|source| CliError::File {
-                path: path.clone(),
-                source,
-            })?;
-            settings
-                .add_file(&content)
-                .map_err(|error| CliError::Usage(format!("{}: {error}", path.display())))?;
-        }
-        if self.kafka_environment {
-            let names = settings.add_variables(std::env::vars_os(), &environment)?;
-            tracing::info!(
-                used = names.used.join(","),
-                ignored = names.ignored.join(","),
-                "variables read"
-            );
-        }
         let data_dir = self.data_dir.map(|path| path.display().to_string());
         let node_id = self.node_id.map(|id| id.to_string());
         let flags = [
@@ -125,22 +105,13 @@ impl Serve {
                 self.schema_registry.then(|| true.to_string()),
             ),
         ];
-        for (flag, value) in flags {
-            if let Some(value) = value {
-                settings.add_flag(flag, &value)?;
-            }
-        }
-        for pair in &self.set {
-            settings.add_pair(pair)?;
-        }
-        settings.resolve(&environment)?;
-        if self.kafka_environment {
-            settings.add_image_defaults();
-            for warning in settings.add_bitnami_security(&environment)? {
-                tracing::warn!("{warning}");
-            }
-        }
-        node::log_dirs::excuse_earlier_release(&mut settings);
+        let sources = SettingSources {
+            file: self.file.or(self.config),
+            kafka_environment: self.kafka_environment,
+            flags: &flags,
+            pairs: &self.set,
+        };
+        let settings = sources.read()?;
         let (config, warnings) = BrokerConfig::for_directory(settings, &node::log_dirs::use_before_move)?;
         for warning in warnings {
             match warning.is_error() {

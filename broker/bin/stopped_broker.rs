@@ -3,18 +3,21 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use cli::CliError;
-use config::{BrokerConfig, Settings};
+use config::BrokerConfig;
 use node::log_dirs;
 use ringlog::serve::ServeError;
 
 use crate::error::CommandError;
+use crate::setting_sources::SettingSources;
 
 #[derive(Debug, Default, Args)]
 pub struct StoppedBroker {
     /// The broker's server.properties, if it has one.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
+    /// Read the KAFKA_* variables and the mounted server.properties, as the broker in a container does.
+    #[arg(long)]
+    pub kafka_environment: bool,
     /// The broker's data directory.
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
@@ -32,14 +35,6 @@ pub struct StoppedBroker {
 impl StoppedBroker {
     /// Returns the broker's configuration, and its first log directory, which has the metadata.
     pub fn load(&self) -> Result<(BrokerConfig, PathBuf), CommandError> {
-        let mut settings = Settings::default();
-        if let Some(path) = &self.config {
-            let content = std::fs::read(path).map_err(|source| CliError::File {
-                path: path.clone(),
-                source,
-            })?;
-            settings.add_file(&content)?;
-        }
         let flags = [
             (
                 "--data-dir",
@@ -48,16 +43,13 @@ impl StoppedBroker {
             ("--node-id", self.node_id.map(|id| id.to_string())),
             ("--store", self.store.clone()),
         ];
-        for (flag, value) in flags {
-            if let Some(value) = value {
-                settings.add_flag(flag, &value)?;
-            }
-        }
-        for pair in &self.set {
-            settings.add_pair(pair)?;
-        }
-        settings.resolve(&config::Environment::of_process(reactor::disk::read))?;
-        log_dirs::excuse_earlier_release(&mut settings);
+        let sources = SettingSources {
+            file: self.config.clone(),
+            kafka_environment: self.kafka_environment,
+            flags: &flags,
+            pairs: &self.set,
+        };
+        let settings = sources.read()?;
         let (config, _) = BrokerConfig::for_directory(settings, &log_dirs::use_before_move)?;
         let config = log_dirs::adopt_node_id(config).map_err(ServeError::from)?;
         let dir = config.log_dirs.first().cloned().unwrap_or_default();

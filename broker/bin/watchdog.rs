@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use logging::Log;
+use ringlog::watchdog::WatchdogError;
 
 use crate::error::CommandError;
 
@@ -22,10 +23,16 @@ pub struct Watchdog {
 impl Watchdog {
     pub fn run(self) -> Result<(), CommandError> {
         let log = Log::start().map_err(CommandError::Log)?;
-        let ended = ringlog::watchdog::run(Duration::from_millis(self.timeout_ms), self.listeners);
-        ended.map_err(|error| {
-            log.end(&error);
-            CommandError::Logged
-        })
+        match ringlog::watchdog::run(Duration::from_millis(self.timeout_ms), self.listeners) {
+            // The default seccomp profiles of containers deny this, and the broker works without it.
+            Err(denied @ WatchdogError::Access(_)) => {
+                tracing::warn!("{denied}");
+                Ok(())
+            }
+            ended => ended.map_err(|error| {
+                log.end(&error);
+                CommandError::Logged
+            }),
+        }
     }
 }

@@ -76,6 +76,7 @@ mod tests {
 
     fn asks(path: &str, authorization: Option<&str>, certificate: bool) -> Question {
         Question {
+            query: String::new(),
             path: path.to_owned(),
             authorization: authorization.map(str::to_owned),
             accept: String::new(),

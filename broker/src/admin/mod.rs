@@ -132,7 +132,7 @@ async fn answer(question: Question, life: Rc<Life>) -> Option<Answer> {
             })
         }
         "/health" => Some(match (life.start(), life.running()) {
-            (None, Some(running)) => health(&running).await,
+            (None, Some(running)) => health(&running, &question.query).await,
             // The process works, so a restart would not help.
             (stage, _) => Answer::text(200, format!("ok\n{}\n", stage.unwrap_or_default())),
         }),
@@ -159,10 +159,11 @@ fn probed(readiness: Readiness) -> Answer {
     Answer::text(status, readiness.text)
 }
 
-/// Healthy if every shard answers and no partition is offline.
-async fn health(Running { main, services, .. }: &Running) -> Answer {
+/// Healthy if every shard answers and no partition is offline. A liveness probe excludes the partitions: no restart repairs a disk.
+async fn health(Running { main, services, .. }: &Running, query: &str) -> Answer {
+    let excludes_partitions = query.split('&').any(|pair| pair == "exclude=partitions");
     match scrape::offline_partitions(main).await {
-        Ok(0) => {
+        Ok(offline) if offline == 0 || excludes_partitions => {
             let warnings: String = services.iter().map(Service::warnings).collect();
             Answer::text(200, format!("ok\n{warnings}"))
         }

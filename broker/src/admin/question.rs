@@ -13,6 +13,8 @@ const HEAD_BYTES_MAX: usize = 8 * 1024;
 #[derive(Debug)]
 pub struct Question {
     pub path: String,
+    /// The text after the `?`.
+    pub query: String,
     /// The header `Authorization`.
     pub authorization: Option<String>,
     /// All headers `Accept`, joined by commas.
@@ -38,6 +40,7 @@ impl Question {
         };
         Question {
             path: http_server::path_of(request).to_owned(),
+            query: request.uri().query().unwrap_or_default().to_owned(),
             authorization: values(header::AUTHORIZATION).next(),
             accept: values(header::ACCEPT).collect::<Vec<_>>().join(","),
             principal: connection.principal(),

@@ -169,7 +169,7 @@ async fn find_voters(
 fn choose_cores(config: &BrokerConfig) -> Vec<Option<usize>> {
     let Cores { pinned_to, origin } = match config.is_dedicated_controller() {
         true => Cores::of_dedicated_controller(),
-        false => Cores::of_machine(&config.cores),
+        false => Cores::of_machine(&config.cores, config.shards_max),
     };
     tracing::info!(
         shards = pinned_to.len(),

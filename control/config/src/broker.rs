@@ -34,6 +34,8 @@ pub struct BrokerConfig {
     /// The log directories, at least one.
     pub log_dirs: Vec<PathBuf>,
     pub cores: CoreList,
+    /// Limits [`CoreList::Auto`].
+    pub shards_max: Option<u64>,
     /// Address of metrics and health; `None`: not served.
     pub admin_listener: Option<super::Endpoint>,
     pub admin_security: AdminSecurity,
@@ -501,6 +503,7 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
             .text("ringlog.cores")
             .and_then(|text| CoreList::parse(&text).ok())
             .unwrap_or(CoreList::Auto),
+        shards_max: reader.limit("ringlog.shards.max"),
         admin_listener: reader
             .text("ringlog.admin.listener")
             .and_then(|text| super::Endpoint::parse(&text).ok()),

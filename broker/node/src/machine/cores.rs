@@ -17,8 +17,9 @@ pub struct Cores {
 pub(super) const MEMORY_PER_SHARD: u64 = 256 << 20;
 
 impl Cores {
-    pub fn of_machine(list: &CoreList) -> Cores {
-        Cores::choose(list, reactor::allowed_cores(), reactor::quota())
+    pub fn of_machine(list: &CoreList, shards_max: Option<u64>) -> Cores {
+        let shards_max = shards_max.and_then(|count| usize::try_from(count).ok());
+        Cores::choose(list, shards_max, reactor::allowed_cores(), reactor::quota())
     }
 
     /// A dedicated controller works on its control thread, and its shard only follows the image.
@@ -29,7 +30,7 @@ impl Cores {
         }
     }
 
-    fn choose(list: &CoreList, allowed: Vec<usize>, quota: Quota) -> Cores {
+    fn choose(list: &CoreList, shards_max: Option<usize>, allowed: Vec<usize>, quota: Quota) -> Cores {
         if let CoreList::Listed(cores) = list {
             return Cores {
                 pinned_to: cores.iter().copied().map(Some).collect(),
@@ -51,6 +52,7 @@ impl Cores {
                 by_memory.unwrap_or(usize::MAX),
                 "the memory limit of the container",
             ),
+            (shards_max.unwrap_or(usize::MAX), "ringlog.shards.max"),
         ];
         let (count, origin) = least
             .into_iter()
@@ -76,7 +78,7 @@ mod tests {
     fn a_container_gets_shards_by_its_quota() {
         let choose = |list: &CoreList, cores, memory_bytes| {
             let quota = Quota { cores, memory_bytes };
-            let cores = Cores::choose(list, (0..64).collect(), quota);
+            let cores = Cores::choose(list, None, (0..64).collect(), quota);
             (cores.pinned_to.len(), cores.pinned_to[0], cores.origin)
         };
         let auto = CoreList::Auto;
@@ -91,9 +93,18 @@ mod tests {
         assert_eq!(choose(&listed, Some(2), None), (3, Some(3), "ringlog.cores"));
     }
 
+    /// Breaks in production: a pod that requests two CPUs and has no limit pins a shard to each core of its node.
+    #[test]
+    fn a_maximum_limits_the_shards_without_pinning_them() {
+        let choose =
+            |maximum| Cores::choose(&CoreList::Auto, Some(maximum), (0..4).collect(), Quota::default());
+        assert_eq!(choose(2).pinned_to, [None, None]);
+        assert_eq!(choose(9).pinned_to.len(), 4);
+    }
+
     #[test]
     fn an_unknown_machine_gets_one_shard() {
-        let cores = Cores::choose(&CoreList::Auto, Vec::new(), Quota::default());
+        let cores = Cores::choose(&CoreList::Auto, None, Vec::new(), Quota::default());
         assert_eq!(cores.pinned_to, [None]);
     }
 }

@@ -16,6 +16,9 @@ pub(super) const SECTION: Section = Section {
                 "Cores that each get one pinned thread with its share of connections and partitions; \
                  auto: all that the process may use.",
             ),
+        int("ringlog.shards.max").at_least(1).doc(
+            "Maximum number of shards with ringlog.cores=auto, for a container without a CPU limit. Unset: no maximum.",
+        ),
         string("ringlog.admin.listener")
             .default("127.0.0.1:9644")
             .endpoint_or_none()
