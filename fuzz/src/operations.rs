@@ -12,8 +12,8 @@ use crate::choices::Choices;
 /// Steps of one run. More steps only make runs slower.
 const STEPS_MAX: usize = 60;
 
-/// Runs the operations that `data` selects. The low half of a step's byte is the operation, and the high half is the shard. The high half
-/// of the first byte also gives the number of shards.
+/// Runs the operations that `data` selects. The lower four bits of a step's byte choose the operation, and the upper four the shard.
+/// Those of the first byte also give the number of shards.
 ///
 /// # Panics
 /// If a log and its model differ.
