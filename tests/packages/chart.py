@@ -19,6 +19,7 @@ CORE, APPS = "/api/v1/namespaces/shop", "/apis/apps/v1/namespaces/shop"
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
 PATHS = {"ConfigMap": f"{CORE}/configmaps", "Secret": f"{CORE}/secrets", "Service": f"{CORE}/services", "StatefulSet": f"{APPS}/statefulsets",
          "PodDisruptionBudget": "/apis/policy/v1/namespaces/shop/poddisruptionbudgets", "ServiceAccount": f"{CORE}/serviceaccounts",
+         "NetworkPolicy": "/apis/networking.k8s.io/v1/namespaces/shop/networkpolicies",
          "Job": "/apis/batch/v1/namespaces/shop/jobs", "ValidatingAdmissionPolicy": f"{ADMISSION}/validatingadmissionpolicies",
          "ValidatingAdmissionPolicyBinding": f"{ADMISSION}/validatingadmissionpolicybindings"}
 DOMAIN = "ringlog.shop.svc.cluster.local"
@@ -38,6 +39,11 @@ OTHER = {"replicas": 4, "voters": 1, "clusterSecretName": "own", "tls": {"secret
          "decommission": {"clientSecretName": "operator", "podLabels": {"mesh": "none"}, "podAnnotations": {"c": "d"}},
          "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [
              {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app.kubernetes.io/instance": "ringlog"}}}]}}}
+PLATFORM = {"podSecurityContext": {"runAsNonRoot": True}, "priorityClassName": "brokers", "commonLabels": {"team": "data"},
+            "resources": {"limits": {"cpu": None}}, "readinessDelaySeconds": 0,
+            "extraContainers": [{"name": "shipper", "image": "shipper"}], "extraInitContainers": [{"name": "tuner", "image": "tuner"}],
+            "external": {"domain": "example.org", "loadBalancerSourceRanges": ["192.0.2.0/24"]},
+            "networkPolicy": {"enabled": True, "clients": [{"podSelector": {"matchLabels": {"app": "shop"}}}]}}
 FIRST_USER = ["sasl.mechanism=SCRAM-SHA-512",
               f'sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="{PASSWORD}";']
 NODE_PORTS = {"external": {"type": "NodePort", "firstNodePort": 31000}, "env": SECURED["env"], "serviceAccount": {"name": "own"}}
@@ -62,7 +68,7 @@ def run(t, image, server):
                 made[kind] = server().call("POST", f"{PATHS[kind]}?dryRun=All&fieldValidation=Strict", manifest, "application/yaml")
             # By default the chart needs no rights outside its namespace.
             missing = {"Secret"} if values is OTHER else {"ServiceAccount", "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"}
-            assert set(made) == set(PATHS) - missing, set(made)
+            assert set(made) == set(PATHS) - missing - {"NetworkPolicy"}, set(made)
         pod = made["StatefulSet"]["spec"]["template"]
         [container] = pod["spec"]["containers"]
         assert pod["spec"]["serviceAccountName"] == made["ServiceAccount"]["metadata"]["name"]
@@ -84,7 +90,38 @@ def run(t, image, server):
             assert job["spec"][key] == pod["spec"][key], key
         assert all(job["spec"]["containers"][0][key] == container[key] for key in ["image", "securityContext"])
         assert not job["spec"]["affinity"] and "serviceAccountName" not in job["spec"]
-        assert [(volume.get("secret") or volume["configMap"])["optional"] for volume in job["spec"]["volumes"]] == [True] * 3
+        sources = [source for volume in job["spec"]["volumes"] for source in volume.get("projected", {}).get("sources", [volume])]
+        assert [(source.get("secret") or source["configMap"])["optional"] for source in sources] == [True] * 4
+
+    with t.case("the values of a platform team reach the objects"):
+        server().call("POST", "/api/v1/namespaces", {"metadata": {"name": "platform"}})
+        made = {}
+        for manifest in helm("template", PLATFORM, "--namespace=platform")[1].split("---\n")[1:]:
+            kind = re.search(r"^kind: (\w+)", manifest, re.MULTILINE)[1]
+            path = PATHS[kind].replace("/shop/", "/platform/")
+            found = server().call("POST", f"{path}?dryRun=All&fieldValidation=Strict", manifest, "application/yaml")
+            assert found["metadata"]["labels"]["team"] == "data", kind
+            made[kind, found["metadata"]["name"]] = found.get("spec")
+        pod = made["StatefulSet", "ringlog"]["template"]["spec"]
+        broker, shipper = pod["containers"]
+        assert (shipper["name"], pod["initContainers"][0]["name"], pod["priorityClassName"]) == ("shipper", "tuner", "brokers")
+        assert not pod["securityContext"].keys() & {"runAsUser", "runAsGroup", "fsGroup"}, pod["securityContext"]
+        assert "cpu" not in broker["resources"]["limits"] and "KAFKA_RINGLOG_SHARDS_MAX" in [variable["name"] for variable in broker["env"]]
+        assert "initialDelaySeconds" not in broker["readinessProbe"]
+        [apart] = pod["affinity"]["podAntiAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"]
+        assert apart["podAffinityTerm"]["labelSelector"]["matchExpressions"][0]["values"] == ["0", "1", "2"]
+        for name in ["ringlog-external", "ringlog-2"]:
+            assert made["Service", name]["loadBalancerSourceRanges"] == ["192.0.2.0/24"]
+        unready = [name for (kind, name), spec in made.items() if kind == "Service" and spec.get("publishNotReadyAddresses")]
+        assert unready == ["ringlog", "ringlog-0", "ringlog-1", "ringlog-2"], unready
+        rules = made["NetworkPolicy", "ringlog"]["ingress"]
+        assert [port["port"] for rule in rules if "from" not in rule for port in rule["ports"]] == [9644, 9094], rules
+
+    with t.case("the chart has the alert rules of deploy/monitoring"):
+        rules = (ROOT / "deploy/monitoring/alerts.yml").read_text()
+        assert (CHART / "alerts.yml").read_text() == rules, "copy deploy/monitoring/alerts.yml into the chart"
+        manifest = helm("template", {"metrics": {"prometheusRule": {"enabled": True}}}, "--show-only=templates/prometheus-rule.yaml")[1]
+        assert re.findall(r"- alert: (\w+)", manifest) == re.findall(r"- alert: (\w+)", rules)
 
     with t.case("zones need Kubernetes 1.35 or a named source, and no other rack"):
         zoned = {"zones": {"enabled": True}, "spreadOver": [ZONE]}
@@ -94,15 +131,16 @@ def run(t, image, server):
             code, _, said = helm("template", zoned | values, f"--kube-version={version}", check=False)
             assert code != 0 and why in said, said
 
-    with t.case("with the values of a release of 0.3.0, only the version changes in its pods and in the immutable fields"):
+    with t.case("with the values of a release of 0.3.0, no immutable field changes, and a new pod waits for the name servers"):
         def stateful_set(chart):
             manifest = server().helm("template", "ringlog", chart, "--namespace=shop", "--values", server().home / "values.json",
                                      "--show-only=templates/statefulset.yaml")[1]
-            made = server().call("POST", f"{PATHS['StatefulSet']}?dryRun=All", manifest, "application/yaml")
-            return json.dumps(made["spec"] | {"updateStrategy": None}).replace(made["metadata"]["labels"]["app.kubernetes.io/version"], "")
+            return server().call("POST", f"{PATHS['StatefulSet']}?dryRun=All", manifest, "application/yaml")["spec"]
 
         (server().home / "values.json").write_text(json.dumps(SECURED))
-        assert stateful_set(CHART) == stateful_set(chart_updates.RELEASED)
+        new, mutable = stateful_set(CHART), {"template": None, "updateStrategy": None}
+        assert new | mutable == stateful_set(chart_updates.RELEASED) | mutable
+        assert new["template"]["spec"]["containers"][0]["readinessProbe"]["initialDelaySeconds"] > 30
 
     with t.case("the PodMonitor gives each release a job, and each broker an instance that outlasts its pod"):
         fields = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
@@ -175,7 +213,8 @@ def rolling_update(image, server):
             return ["-b", f"{host}:9092", *login]
 
         for pod in pods:
-            pod.wait_for(lambda pod=pod: info(client, *through(f"{pod.name}.{DOMAIN}"))["brokers"] == 3, "the other brokers")
+            # Without flags, the command uses the pod's own profile.
+            pod.wait_for(lambda pod=pod: info(pod)["brokers"] == 3, "the other brokers")
         lines = round_trip(client, *through(DOMAIN))
         assert "2000000" in client.ringlog("config", "describe", "--broker", "0", *through(DOMAIN))
         for pod in reversed(pods):
@@ -228,5 +267,6 @@ def wanted_pods(server):
     wanted = server.call("GET", f"{APPS}/statefulsets/ringlog")["spec"]
     ordinals = range(wanted["replicas"])
     names = [f"ringlog-{ordinal}.{wanted['serviceName']}.shop.svc.cluster.local {DOMAIN}" for ordinal in ordinals]
-    metadata = [{"name": f"ringlog-{at}", "namespace": "shop", "labels": {"apps.kubernetes.io/pod-index": str(at)}} for at in ordinals]
+    metadata = [wanted["template"]["metadata"] | {"name": f"ringlog-{at}", "namespace": "shop", "labels": {"apps.kubernetes.io/pod-index": str(at)}}
+                for at in ordinals]
     return names, {one["name"]: {"metadata": one, "spec": wanted["template"]["spec"] | {"nodeName": f"node-of-{one['name']}"}} for one in metadata}

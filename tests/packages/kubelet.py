@@ -47,6 +47,12 @@ def start(host, pod, server, container=None):
                 files = data("configmaps", source["name"], source)
             case {"downwardAPI": {"items": items}}:
                 files = {item["path"]: field(item["fieldRef"]) for item in items}
+            case {"projected": {"sources": sources}}:
+                files = {}
+                for source in (one["secret"] for one in sources):
+                    entries = data("secrets", source["name"], source)
+                    paths = {item["key"]: item["path"] for item in source.get("items", [])} or {key: key for key in entries}
+                    files |= {paths[key]: content for key, content in entries.items() if key in paths}
             case _:
                 continue
         if mount := mounts.get(volume["name"]):

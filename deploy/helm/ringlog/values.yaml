@@ -30,7 +30,7 @@ decommission:
   enabled: true
   # A Secret with the key client.properties, for a user who may alter the cluster. All its keys are files in /etc/ringlog/client.
   # Empty: the job uses tls.secretName and login.secretName. Name one if the first user's password has changed, or if `config`
-  # changes the authentication.
+  # changes the authentication. The pods use it, too, to ask whether they may stop, so a change restarts them.
   clientSecretName: ""
   # The job's pod gets no label and no annotation of the brokers. A network policy or a service mesh may need some.
   podLabels: {}
@@ -60,12 +60,20 @@ envFrom: []
 #   extraVolumeMounts: [{name: mirrors, mountPath: /etc/ringlog/mirrors, readOnly: true}]
 extraVolumes: []
 extraVolumeMounts: []
+# Further containers of the pod, such as a log shipper.
+extraContainers: []
+extraInitContainers: []
 
 # RollingUpdate restarts the brokers one by one. With OnDelete, a pod is updated only when you delete it.
 updateStrategy: RollingUpdate
 # A ValidatingAdmissionPolicy that holds up rolling updates while a broker is not ready. Without it, only the start of
 # `helm upgrade` checks the brokers. It needs Kubernetes 1.30, and the right to create cluster-scoped objects.
 admissionPolicy: false
+# How long a new pod stays unready, and so holds up the next stop. Until then, name servers and JVMs may know only its former address.
+# Null: 35, or 0 with one voter. Raise it if they cache for more than 30 s.
+readinessDelaySeconds: null
+# A pod that is deleted now returns without its broker, for commands such as `ringlog cluster rebuild-quorum`. No pod stops by itself.
+maintenance: false
 
 # The identity of the pods, for IRSA and workload identities. Without `create` and `name` it is the namespace's default.
 serviceAccount:
@@ -75,6 +83,7 @@ serviceAccount:
   annotations: {}
 
 # The broker runs one shard for each CPU of its limit, and needs 256 MiB for each. It uses the rest as a cache.
+# With `limits.cpu: null`, the shards follow the request.
 resources:
   requests: {cpu: 2, memory: 4Gi}
   limits: {cpu: 2, memory: 4Gi}
@@ -90,9 +99,10 @@ storage:
 clusterSecretName: ""
 
 tls:
-  # A Secret with tls.crt, tls.key and ca.crt. It switches TLS on for clients and between brokers.
+  # A Secret with tls.crt and tls.key, as cert-manager writes it. It switches TLS on for clients and between brokers, and a renewal
+  # needs no restart. The brokers trust its ca.crt, or without that entry the certificates in tls.crt.
   secretName: ""
-  # An entry of that Secret with both key and certificate, such as tls-combined.pem. With it, a renewal needs no restart.
+  # An entry of that Secret with both key and certificate, to use instead of tls.key and tls.crt.
   combinedKey: ""
 
 login:
@@ -104,11 +114,16 @@ schemaRegistry: false
 
 # Clients outside of Kubernetes need an address for each broker.
 external:
-  # LoadBalancer: with a domain, each broker gets a load balancer, and is advertised as POD.DOMAIN:9094.
+  # LoadBalancer: with a domain, each broker gets a load balancer, and is advertised as POD.DOMAIN:9094. One more,
+  # NAME-external.DOMAIN, leads to all ready brokers.
   # NodePort: broker N gets the port firstNodePort + N on all nodes.
   type: LoadBalancer
   domain: ""
   firstNodePort: 30094
+  # The node port that leads to all ready brokers. Null: Kubernetes chooses one.
+  bootstrapNodePort: null
+  # The networks that the load balancers admit. Empty: all.
+  loadBalancerSourceRanges: []
   # The host that brokers advertise with NodePort. It may contain $(HOST_IP), $(NODE_NAME) and $(POD_NAME).
   # Empty: POD.DOMAIN, or without a domain the IP address of the broker's node. For IPv6, write "[$(HOST_IP)]".
   host: ""
@@ -125,14 +140,35 @@ metrics:
     labels: {}
     # Further fields of its endpoint, such as interval, basicAuth or tlsConfig.
     endpoint: {}
+  # ringlog's alert rules, for the Prometheus Operator. They cover all clusters of a Prometheus, so enable them in one release.
+  prometheusRule:
+    enabled: false
+    labels: {}
 
+# Admits only the release's own pods to the control port. The lists have sources as in a NetworkPolicy's `from`; an empty one admits all.
+networkPolicy:
+  enabled: false
+  # The ports 9092 and 8081.
+  clients: []
+  # The port 9644, with the metrics and the console.
+  admin: []
+  # Whole rules, for the ports of further listeners or containers.
+  extraIngress: []
+
+# Each replaces the chart's: user, group and fsGroup 1000, and a read-only container without privileges. OpenShift assigns the ids by
+# itself, and accepts `podSecurityContext: {runAsNonRoot: true}`.
+podSecurityContext: {}
+containerSecurityContext: {}
 # `{type: Localhost, localhostProfile: FILE}` with deploy/seccomp.json on the nodes allows io_uring.
 seccompProfile:
   type: RuntimeDefault
 
 clusterDomain: cluster.local
-# The brokers are spread evenly over the values of each of these labels of nodes.
+# The brokers are spread evenly over the values of each of these labels of nodes. Voters also avoid each other's nodes.
 spreadOver: [kubernetes.io/hostname]
+priorityClassName: ""
+# Labels of all objects of the release, and of the pods.
+commonLabels: {}
 podLabels: {}
 podAnnotations: {}
 nodeSelector: {}

@@ -13,6 +13,12 @@
 {{- if and .Values.external.host (ne (include "ringlog.externalType" .) "NodePort") }}
 {{- fail "external.host needs external.type=NodePort; load balancers get their names from external.domain" }}
 {{- end }}
+{{- if and .Values.external.loadBalancerSourceRanges (ne (include "ringlog.externalType" .) "LoadBalancer") }}
+{{- fail "external.loadBalancerSourceRanges needs load balancers: set external.domain, with external.type=LoadBalancer" }}
+{{- end }}
+{{- if and .Values.external.bootstrapNodePort (ne (include "ringlog.externalType" .) "NodePort") }}
+{{- fail "external.bootstrapNodePort needs external.type=NodePort" }}
+{{- end }}
 {{- if (.Values.zones).enabled }}
 {{- include "ringlog.checkZones" . }}
 {{- end }}
@@ -65,7 +71,7 @@
 {{- end }}
 {{- $isSamePod := eq (dig "metadata" "annotations" "ringlog/pod-checksum" "" $set) (include "ringlog.pod" . | sha256sum) }}
 {{- $wasRolling := eq (dig "spec" "updateStrategy" "type" "" $set) "RollingUpdate" }}
-{{- if and .Release.IsUpgrade (ne "OnDelete" (toString .Values.updateStrategy)) (not (and $isSamePod $wasRolling)) }}
+{{- if and .Release.IsUpgrade (contains "RollingUpdate" (include "ringlog.updateStrategy" .)) (not (and $isSamePod $wasRolling)) }}
 {{- include "ringlog.checkRestart" (list . $set) }}
 {{- end }}
 {{- end }}
@@ -131,10 +137,10 @@
 {{- range $pod.spec.volumes }}
 {{- $hasTls = or $hasTls (eq .name "tls") }}
 {{- end }}
-{{- if and (eq $hasTls (empty $.Values.tls.secretName)) (gt $replicas 1) (not $hasExtraTls) }}
+{{- if and (eq $hasTls (empty $.Values.tls.secretName)) (or (gt $replicas 1) ($.Values.controllers).enabled) (not $hasExtraTls) }}
 {{- fail (join "\n" (list
   "tls.secretName switches TLS on or off, and brokers with TLS cannot reach those without. Upgrade with --set updateStrategy=OnDelete, and restart all of them at once:"
-  (printf "  kubectl --namespace %s delete pods --selector app.kubernetes.io/name=ringlog,app.kubernetes.io/instance=%s" $.Release.Namespace $.Release.Name)
+  (printf "  kubectl --namespace %s delete pods --grace-period=15 --selector 'app.kubernetes.io/instance=%s,app.kubernetes.io/name in (ringlog,ringlog-controller)'" $.Release.Namespace $.Release.Name)
   "When they are ready, upgrade with --set updateStrategy=RollingUpdate."
 )) }}
 {{- end }}

@@ -6,6 +6,8 @@
 {{- $zoneKey := "topology.kubernetes.io/zone" }}
 {{- $zoneField := printf "metadata.%ss['%s']" ($zones.source | default "label") $zoneKey }}
 {{- $spreadOver := .Values.spreadOver | default list }}
+{{- $resources := include "ringlog.withoutNulls" .Values.resources | fromJson }}
+{{- $clientSecret := (.Values.decommission).clientSecretName }}
 {{- if $zones.enabled }}
 {{- $spreadOver = append $spreadOver $zoneKey | uniq }}
 {{- end -}}
@@ -13,6 +15,9 @@ metadata:
   labels: {{- merge (include "ringlog.labels" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 4 }}
   annotations:
     checksum/config: {{ include "ringlog.properties" . | sha256sum | quote }}
+    kubectl.kubernetes.io/default-container: ringlog
+    # In the ConfigMap, an upgrade would change it before the pod.
+    ringlog/client-properties: {{ include "ringlog.profile" . | quote }}
     {{- if eq $external "NodePort" }}
     ringlog/first-node-port: {{ include "ringlog.firstNodePort" . | quote }}
     {{- end }}
@@ -28,17 +33,13 @@ spec:
   automountServiceAccountToken: false
   enableServiceLinks: false
   terminationGracePeriodSeconds: 300
-  securityContext:
-    runAsNonRoot: true
-    runAsUser: 1000
-    runAsGroup: 1000
-    fsGroup: 1000
-    # Otherwise each start would first change the group of every file.
-    fsGroupChangePolicy: OnRootMismatch
-    seccompProfile: {{ toJson .Values.seccompProfile }}
+  {{- with .Values.priorityClassName }}
+  priorityClassName: {{ quote . }}
+  {{- end }}
+  securityContext: {{ include "ringlog.podSecurityContext" . }}
   nodeSelector: {{ toJson .Values.nodeSelector }}
   tolerations: {{ toJson .Values.tolerations }}
-  affinity: {{ toJson .Values.affinity }}
+  affinity: {{ include "ringlog.affinity" . }}
   topologySpreadConstraints:
     {{- range $spreadOver }}
     - topologyKey: {{ quote . }}
@@ -55,9 +56,12 @@ spec:
     - name: {{ quote . }}
     {{- end }}
   {{- end }}
-  {{- if $zones.enabled }}
-  # Kubernetes turns a missing label into an empty variable, and the broker would start without its rack.
+  {{- if or $zones.enabled .Values.extraInitContainers }}
   initContainers:
+  {{- end }}
+    {{- with .Values.extraInitContainers }}{{ toYaml . | nindent 4 }}{{ end }}
+  {{- if $zones.enabled }}
+    # Kubernetes turns a missing label into an empty variable, and the broker would start without its rack.
     - name: zone
       {{- include "ringlog.container" . | nindent 6 }}
       command:
@@ -98,6 +102,13 @@ spec:
         - name: KAFKA_ADVERTISED_LISTENERS
           value: INTERNAL://$(POD_NAME).{{ include "ringlog.domain" . }}:9092{{ if $external }},EXTERNAL://{{ include "ringlog.externalAddress" . }}{{ end }}
         {{- end }}
+        {{- if and ($resources.requests).cpu (not ($resources.limits).cpu) }}
+        # Otherwise the broker would start a shard for each core of its node. Kubernetes rounds the request up.
+        - name: KAFKA_RINGLOG_SHARDS_MAX
+          valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: "1"}}
+        {{- end }}
+        - name: RINGLOG_PROFILE
+          value: /etc/ringlog/profile/client.properties
         - name: KAFKA_RINGLOG_CLUSTER_SECRET
           valueFrom: {secretKeyRef: {name: {{ .Values.clusterSecretName | default (printf "%s-cluster" $name) | quote }}, key: secret}}
         {{- with .Values.login.secretName }}
@@ -122,35 +133,33 @@ spec:
         {{- if $external }}
         - {name: external, containerPort: 9094}
         {{- end }}
-      # The admin port is open during a recovery, however long that takes.
-      startupProbe:
-        tcpSocket: {port: admin}
-        periodSeconds: 2
-        failureThreshold: 150
-      # /health would restart a broker for one offline partition.
-      livenessProbe:
-        tcpSocket: {port: admin}
-        periodSeconds: 10
-        failureThreshold: 6
-      # Rolling updates and the disruption budget wait for this probe before they stop the next broker.
-      readinessProbe:
-        httpGet: {path: /in-sync, port: admin}
-        periodSeconds: 2
-        timeoutSeconds: 5
-        failureThreshold: 2
+      {{- include "ringlog.lifecycle" . | nindent 6 }}
       volumeMounts:
         - {name: data, mountPath: /var/lib/kafka/data}
         - {name: config, mountPath: /mnt/shared/config, readOnly: true}
+        - {name: ringlog-profile, mountPath: /etc/ringlog/profile, readOnly: true}
+        {{- if $clientSecret }}
+        - {name: ringlog-client, mountPath: /etc/ringlog/client, readOnly: true}
+        {{- end }}
         {{- if .Values.tls.secretName }}
         - {name: tls, mountPath: /etc/kafka/secrets, readOnly: true}
         {{- end }}
         {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 8 }}{{ end }}
+    {{- with .Values.extraContainers }}{{ toYaml . | nindent 4 }}{{ end }}
   volumes:
     - name: config
       configMap: {name: {{ if .IsController }}{{ include "ringlog.controllerName" . }}{{ else }}{{ $name }}{{ end }}}
+    - name: ringlog-profile
+      downwardAPI:
+        items:
+          - {path: client.properties, fieldRef: {fieldPath: "metadata.annotations['ringlog/client-properties']"}}
+    {{- with $clientSecret }}
+    - name: ringlog-client
+      secret: {secretName: {{ quote . }}, defaultMode: 288, optional: true} # 0440
+    {{- end }}
     {{- with .Values.tls.secretName }}
     - name: tls
-      secret: {secretName: {{ quote . }}, defaultMode: 288} # 0440
+      {{- include "ringlog.tlsVolume" (dict "name" . "optional" false) | nindent 6 }}
     {{- end }}
     {{- with .Values.extraVolumes }}{{ toYaml . | nindent 4 }}{{ end }}
 {{- end }}
@@ -159,9 +168,37 @@ spec:
 {{- define "ringlog.container" -}}
 image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
-resources: {{ toJson .Values.resources }}
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: {drop: [ALL]}
+resources: {{ include "ringlog.withoutNulls" .Values.resources }}
+{{- $strict := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
+securityContext: {{ .Values.containerSecurityContext | default $strict | toJson }}
+{{- end }}
+
+{{- define "ringlog.podSecurityContext" -}}
+{{- $ids := dict "runAsNonRoot" true "runAsUser" 1000 "runAsGroup" 1000 "fsGroup" 1000 }}
+{{- /* Without OnRootMismatch, each start would first change the group of every file. */}}
+{{- $always := dict "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" .Values.seccompProfile }}
+{{- merge (.Values.podSecurityContext | default $ids | deepCopy) $always | toJson }}
+{{- end }}
+
+{{/* The spread over the nodes counts all brokers alike, so two voters could share a node while other brokers have one each. */}}
+{{- define "ringlog.affinity" -}}
+{{- $affinity := deepCopy (.Values.affinity | default dict) }}
+{{- if and (gt (int .Values.voters) 1) (or .IsController (not (.Values.controllers).enabled)) }}
+{{- $isVoter := dict "key" "apps.kubernetes.io/pod-index" "operator" "In" "values" (until (int .Values.voters) | toStrings) }}
+{{- $voters := dict "matchLabels" (include "ringlog.selector" . | fromYaml) "matchExpressions" (list $isVoter) }}
+{{- $apart := dict "weight" 100 "podAffinityTerm" (dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $voters) }}
+{{- $anti := $affinity.podAntiAffinity | default dict }}
+{{- $key := "preferredDuringSchedulingIgnoredDuringExecution" }}
+{{- $_ := set $affinity "podAntiAffinity" (set $anti $key (append (get $anti $key | default list) $apart)) }}
+{{- end }}
+{{- toJson $affinity }}
+{{- end }}
+
+{{/* A Secret may lack ca.crt. The brokers then trust the certificates in tls.crt; a later source replaces the file of an earlier one. */}}
+{{- define "ringlog.tlsVolume" -}}
+projected:
+  defaultMode: 288 # 0440
+  sources:
+    - secret: {name: {{ quote .name }}, optional: true, items: [{key: tls.crt, path: ca.crt}]}
+    - secret: {name: {{ quote .name }}, optional: {{ .optional }}}
 {{- end }}

@@ -91,9 +91,20 @@
 {{ ternary "" "SASL_" (empty .Values.login.secretName) }}{{ ternary "PLAINTEXT" "SSL" (empty .Values.tls.secretName) }}
 {{- end }}
 
-{{/* The properties of the decommission job's client. They refer to secrets, and contain none. */}}
+{{/* The profile of the commands in a pod. A broker's own name resolves without the name server. */}}
+{{- define "ringlog.profile" -}}
+{{- $domain := include "ringlog.domain" . -}}
+bootstrap.servers={{ if not .IsController }}${variables:POD_NAME}.{{ $domain }}:9092,{{ end }}{{ $domain }}:9092
+{{ include "ringlog.clientProperties" . }}
+{{- end }}
+
+{{/* The properties of a client in the release. They refer to secrets, and contain none. */}}
 {{- define "ringlog.clientProperties" -}}
+config.providers=variables
+config.providers.variables.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
+{{- if or .Values.tls.secretName .Values.login.secretName }}
 security.protocol={{ include "ringlog.protocol" . }}
+{{- end }}
 {{- if .Values.tls.secretName }}
 ssl.ca.location=/etc/kafka/secrets/ca.crt
 {{- /* The client presents the brokers' certificate only if they ask for one. */}}
@@ -110,7 +121,5 @@ ssl.key.location=/etc/kafka/secrets/tls.key
 sasl.mechanism=SCRAM-SHA-512
 sasl.username=${variables:FIRST_USER}
 sasl.password=${variables:FIRST_PASSWORD}
-config.providers=variables
-config.providers.variables.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
 {{- end }}
 {{- end }}

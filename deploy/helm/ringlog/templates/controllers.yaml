@@ -51,13 +51,7 @@ spec:
   replicas: {{ .Values.voters }}
   # The first voter is not ready before the others run.
   podManagementPolicy: Parallel
-  updateStrategy:
-    {{- if eq "OnDelete" (toString .Values.updateStrategy) }}
-    type: OnDelete
-    {{- else }}
-    type: RollingUpdate
-    rollingUpdate: {partition: 0}
-    {{- end }}
+  updateStrategy: {{- include "ringlog.updateStrategy" . | nindent 4 }}
   selector:
     matchLabels: {{- include "ringlog.selector" $controller | nindent 6 }}
   template: {{- include "ringlog.pod" $controller | nindent 4 }}

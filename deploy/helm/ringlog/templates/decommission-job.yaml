@@ -50,7 +50,7 @@ spec:
       # The controller does the work, so the pod has nothing to finish.
       terminationGracePeriodSeconds: 1
       {{- pick $pod "automountServiceAccountToken" "enableServiceLinks" "securityContext" "imagePullSecrets" | toYaml | nindent 6 }}
-      {{- pick $pod "nodeSelector" "tolerations" | toYaml | nindent 6 }}
+      {{- pick $pod "nodeSelector" "tolerations" "priorityClassName" | toYaml | nindent 6 }}
       affinity: {{ pick ($pod.affinity | default dict) "nodeAffinity" | toJson }}
       containers:
         - name: decommission
@@ -112,6 +112,6 @@ spec:
           {{- end }}
         {{- with .Values.tls.secretName }}
         - name: tls
-          secret: {secretName: {{ quote . }}, defaultMode: 288, optional: true} # 0440
+          {{- include "ringlog.tlsVolume" (dict "name" . "optional" true) | nindent 10 }}
         {{- end }}
 {{- end }}

@@ -14,13 +14,6 @@ metadata:
   name: {{ $name }}
   labels: {{- merge (include "ringlog.labels" . | fromYaml) ($monitor.labels | default dict) | toYaml | nindent 4 }}
 spec:
-  selector:
-    {{- if (.Values.controllers).enabled }}
-    matchLabels: {app.kubernetes.io/instance: {{ quote .Release.Name }}}
-    matchExpressions:
-      - {key: app.kubernetes.io/name, operator: In, values: [ringlog, ringlog-controller]}
-    {{- else }}
-    matchLabels: {{- include "ringlog.selector" . | nindent 6 }}
-    {{- end }}
+  selector: {{- include "ringlog.nodeSelector" . | nindent 4 }}
   podMetricsEndpoints: {{- list $endpoint | toYaml | nindent 4 }}
 {{- end }}

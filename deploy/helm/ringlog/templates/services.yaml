@@ -13,9 +13,20 @@ spec:
     - {name: kafka, port: 9092}
     - {name: control, port: 9093}
     - {name: admin, port: 9644}
+---
+# Unlike the service above, this one keeps its address, and leads only to brokers that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-bootstrap
+  labels: {{- include "ringlog.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "ringlog.selector" . | nindent 4 }}
+  ports:
+    - {name: kafka, port: 9092}
 {{- if .Values.schemaRegistry }}
 ---
-# Every broker answers. Unlike the service above, this one leads only to those that are ready.
+# Every broker that is ready answers.
 apiVersion: v1
 kind: Service
 metadata:
@@ -26,29 +37,43 @@ spec:
   ports:
     - {name: registry, port: 8081}
 {{- end }}
-{{- with $type := include "ringlog.externalType" . }}
-{{- range until (int $.Values.replicas) }}
+{{- if include "ringlog.externalType" . }}
+{{- $ready := include "ringlog.selector" . | fromYaml }}
+{{- include "ringlog.externalService" (list . (printf "%s-external" $name) $ready .Values.external.bootstrapNodePort) }}
+{{- range until (int .Values.replicas) }}
+{{- $pod := printf "%s-%d" $name . }}
+{{- $port := add (include "ringlog.firstNodePort" $) . }}
+{{- include "ringlog.externalService" (list $ $pod (dict "statefulset.kubernetes.io/pod-name" $pod) $port) }}
+  publishNotReadyAddresses: true
+{{- end }}
+{{- end }}
+
+{{- /* The arguments are the context, the name, the selector, and the node port if Kubernetes must not choose it. */}}
+{{- define "ringlog.externalService" }}
+{{- $ := index . 0 }}
+{{- $name := index . 1 }}
+{{- $type := include "ringlog.externalType" $ }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ $name }}-{{ . }}
+  name: {{ $name }}
   labels: {{- include "ringlog.labels" $ | nindent 4 }}
   {{- $annotations := deepCopy ($.Values.external.annotations | default dict) }}
-  {{- if $.Values.external.domain }}
-  {{- $_ := merge $annotations (dict "external-dns.alpha.kubernetes.io/hostname" (printf "%s-%d.%s" $name . $.Values.external.domain)) }}
+  {{- with $.Values.external.domain }}
+  {{- $_ := merge $annotations (dict "external-dns.alpha.kubernetes.io/hostname" (printf "%s.%s" $name .)) }}
   {{- end }}
   annotations: {{ toJson $annotations }}
 spec:
   type: {{ $type }}
-  publishNotReadyAddresses: true
-  selector:
-    statefulset.kubernetes.io/pod-name: {{ $name }}-{{ . }}
+  {{- with $.Values.external.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
+  selector: {{ index . 2 | toJson }}
   ports:
     - name: external
       port: 9094
-      {{- if eq $type "NodePort" }}
-      nodePort: {{ add (include "ringlog.firstNodePort" $) . }}
+      {{- if and (eq $type "NodePort") (index . 3) }}
+      nodePort: {{ index . 3 | int }}
       {{- end }}
-{{- end }}
 {{- end }}

@@ -14,14 +14,7 @@ spec:
   replicas: {{ .Values.replicas }}
   # The first voter is not ready before the others run, at the first start and after a loss of all pods.
   podManagementPolicy: Parallel
-  updateStrategy:
-    {{- if eq "OnDelete" (toString .Values.updateStrategy) }}
-    type: OnDelete
-    {{- else }}
-    type: RollingUpdate
-    # Without a partition, a pod that is deleted before its turn would return with the old template.
-    rollingUpdate: {partition: 0}
-    {{- end }}
+  updateStrategy: {{- include "ringlog.updateStrategy" . | nindent 4 }}
   selector:
     matchLabels: {{- include "ringlog.selector" . | nindent 6 }}
   template: {{- include "ringlog.pod" . | nindent 4 }}
