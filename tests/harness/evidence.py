@@ -20,7 +20,7 @@ from pathlib import Path
 from checkout import CACHE
 
 VARIABLE = "RINGLOG_TEST_EVIDENCE"
-LOGS = ["*.txt", "*.out", "*.err", "member-*/output.txt", "load/*"]
+LOGS = ["*.txt", "*.out", "*.err", "member-*/output.txt", "load/*", "logs/*", "pods-logs/*/*/*"]
 LOG_BYTES_MAX = 16 << 20
 DEBUGGER_SECONDS = 60
 # After SIGTERM a suite stops its brokers, saves their logs and unmounts its disks.

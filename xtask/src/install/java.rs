@@ -39,6 +39,7 @@ pub fn clients_and_tools() -> Done {
     archive_classes(&tools_folder())?;
     let mut sources = java_files(&shell::root().join("tests/clients/java/src"))?;
     sources.push(shell::root().join("tests/cluster/Load.java"));
+    sources.push(shell::root().join("tests/kubernetes/Writer.java"));
     sources.push(shell::root().join("tests/mirror/Mover.java"));
     compile("java", &sources, &folder("clients-4.4.0"), &folder("classes"))
 }

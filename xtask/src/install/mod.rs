@@ -24,7 +24,7 @@ pub fn unmet<'a>(names: &[&'a str]) -> Done<Vec<&'a str>> {
     Ok(unmet.map(|(name, _)| *name).collect())
 }
 
-/// Installs the part of a need that lies in `.cache/`. Only the Debian systems of the suite `runtimes` take root.
+/// Installs the part of a need that lies in `.cache/`. Only the Debian systems take root.
 pub fn into_cache(name: &str) -> Done {
     (needs::named(name)?.install)().map_err(|why| format!("cannot install {name}: {why}"))
 }

@@ -77,6 +77,7 @@ const NEEDS: &[Need] = &[
     cached("versions/all", &[JDK, MVN, VENV, MICROMAMBA], versions::of_soak),
     cached("engines", &[ROOT, MMDEBSTRAP, VENV, program("pgrep", "procps")], || servers::debian_system("engines")),
     cached("guest", &[ROOT, MMDEBSTRAP, program("qemu-system-x86_64", "qemu-system-x86")], || servers::debian_system("guest")),
+    cached("kubelet", &[ROOT, MMDEBSTRAP, MICROMAMBA, program("pgrep", "procps")], || servers::debian_system("kubelet")),
     cached("kerberos", &[KERBEROS], servers::kerberos),
     cached("kubernetes", &[MICROMAMBA], servers::kubernetes),
     cached("minio", &[MICROMAMBA], servers::minio),

@@ -43,7 +43,7 @@ pub fn kubernetes() -> Done {
     })
 }
 
-/// A Debian system for the suite `runtimes`, which the script `make-NAME.sh` installs into `.cache/NAME`. It needs root.
+/// A Debian system for the suites `runtimes` and `kubernetes`, which the script `make-NAME.sh` installs into `.cache/NAME`. It needs root.
 pub fn debian_system(name: &str) -> Done {
     let script = shell::root().join(format!("tests/runtimes/make-{name}.sh"));
     let home = shell::cache().join(name);

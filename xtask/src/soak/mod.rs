@@ -36,6 +36,7 @@ The minutes are those of the last three parts. The builds and the other parts co
                   oracle       the same seeded requests go to Kafka and to ringlog, and the answers are compared
                   story        one cluster of the last release is upgraded, grown, damaged, mirrored, restored and failed over
                   runtimes     the packages in Docker, Podman, Compose and Testcontainers, and under systemd with a power cut
+                  kubernetes   the image and the chart on a real node: updates, evictions and new volumes under load
                   arm64        the packages for ARM64 under QEMU: hardware CRC, kcat, and the data of the releases
                   suites       the suites in a random order, against the release build
                   fuzz         libFuzzer with the address sanitizer, and new cases of the property tests
@@ -58,7 +59,7 @@ enum Part {
 
 /// The parts in their order, with names and shares of the time. Those without a share run once. The suites cannot stop in the middle, so
 /// they come before the parts that can make up for them.
-const PARTS: [(Part, &str, u32); 21] = [
+const PARTS: [(Part, &str, u32); 22] = [
     (Part::Seeds, "seeds", 0),
     (Part::Hunts, "hunts", 0),
     (Part::Threads, "threads", 0),
@@ -76,6 +77,7 @@ const PARTS: [(Part, &str, u32); 21] = [
     (Part::Whole("protocol/oracle", Pace::Thorough), "oracle", 0),
     (Part::Whole("story", Pace::Thorough), "story", 0),
     (Part::Whole("runtimes", Pace::Thorough), "runtimes", 0),
+    (Part::Whole("kubernetes", Pace::Thorough), "kubernetes", 0),
     (Part::Arm64, "arm64", 0),
     (Part::Suites, "suites", 2),
     (Part::Fuzz, "fuzz", 1),
@@ -269,7 +271,7 @@ mod tests {
     fn options_select_parts_or_are_refused() {
         let options = parse("30 --only simulations --seed 7 --only fuzz").expect("valid");
         assert_eq!((options.time.as_secs(), options.seed), (1800, 7));
-        assert_eq!(options.parts, PARTS[19..]);
+        assert_eq!(options.parts, PARTS[20..]);
         assert_eq!(parse("1").expect("valid").parts, PARTS);
         for wrong in [
             "",

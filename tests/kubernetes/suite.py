@@ -1,0 +1,53 @@
+"""Runs the packaged image and the Helm chart on a real Kubernetes node.
+
+RINGLOG_TEST_PART selects parts, such as `operations,dedicated`.
+"""
+
+import contextlib
+import functools
+import os
+import shutil
+import sys
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import evidence
+from broker import RINGLOG
+from manual import marked_blocks
+from package import package
+from suite import ROOT, TARGET, Skip, command
+
+sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
+import page_cases
+import routine_cases
+from lab import Lab
+from release import REPOSITORY
+
+PARTS = {"operations": routine_cases.operations, "upgrade": routine_cases.upgrade, "failures": routine_cases.failures,
+         **{layout: functools.partial(page_cases.run, layout=layout) for layout in page_cases.LAYOUTS}}
+# The parts mostly wait for probes and name servers.
+PARTS_AT_ONCE = 3
+
+
+def run(t):
+    if TARGET == "kafka":
+        with t.case("kubernetes"):
+            raise Skip("it runs ringlog's image")
+        return
+    parts = [PARTS[name] for name in os.environ.get("RINGLOG_TEST_PART", ",".join(PARTS)).split(",")]
+    os.umask(0o022)  # the brokers run as other users
+    page = marked_blocks((ROOT / "docs/start/kubernetes.md").read_text())
+    with tempfile.TemporaryDirectory(prefix="ringlog-test-kubernetes-") as folder, contextlib.ExitStack() as stack:
+        home = Path(folder)
+        stack.callback(evidence.set_aside, home)
+        lab = stack.enter_context(contextlib.closing(Lab(home))).ready()
+        # The manual's commands find the files where a checkout has them, and the image under its name in a registry.
+        shutil.copytree(ROOT / "deploy/helm", lab.files / "deploy/helm")
+        package(lab.files / "packages")
+        version = command([RINGLOG, "--version"])[1].split()[1]
+        images = "ctr --namespace k8s.io images"
+        lab.run(f"{images} import packages/*.oci.tar; {images} tag localhost/ringlog:{version} {REPOSITORY}:{version}")
+        with ThreadPoolExecutor(PARTS_AT_ONCE) as pool:
+            for running in [pool.submit(part, t, lab, page) for part in parts]:
+                running.result()
