@@ -46,8 +46,8 @@ pub async fn check(life: &Life) -> Result<Readiness, ShardGone> {
 /// Why the quorum cannot count on this voter. Stopping another one would then cost it the majority.
 fn missing_vote(control: &ControlMetrics) -> Option<String> {
     if control.has_lost_vote() {
-        let text =
-            "this voter's disk is new, so it has no vote until it has caught up with the metadata log\n";
+        let text = "this voter's disk is new, so it has no vote until it has caught up; a leader of 0.6.0 or earlier \
+            needs `ringlog cluster remove-voter` and `add-voter`\n";
         return Some(text.to_owned());
     }
     let text =

@@ -114,13 +114,13 @@ schemaRegistry: false
 
 # Clients outside of Kubernetes need an address for each broker.
 external:
-  # LoadBalancer: with a domain, each broker gets a load balancer, and is advertised as POD.DOMAIN:9094. One more,
-  # NAME-external.DOMAIN, leads to all ready brokers.
+  # LoadBalancer: with a domain, each broker gets a load balancer, and is advertised as POD.DOMAIN:9094.
   # NodePort: broker N gets the port firstNodePort + N on all nodes.
   type: LoadBalancer
   domain: ""
   firstNodePort: 30094
-  # The node port that leads to all ready brokers. Null: Kubernetes chooses one.
+  # One more service, NAME-external, leads to all ready brokers. With a null node port, Kubernetes chooses one.
+  bootstrapService: true
   bootstrapNodePort: null
   # The networks that the load balancers admit. Empty: all.
   loadBalancerSourceRanges: []

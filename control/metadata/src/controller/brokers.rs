@@ -1,7 +1,6 @@
 //! Registers, unfences, fences and unregisters brokers.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use super::balance;
 use super::decider::{Context, Controller, Decision};
@@ -18,10 +17,6 @@ use types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, LeanCollect, UuidText
 
 /// Name of the listener that a broker registers for its control thread.
 pub const CONTROL_LISTENER: &str = "CONTROLLER";
-
-/// A new process may have another address, as a pod does. It should not lead while clients still use the former one: Kubernetes' DNS and
-/// the JVM each cache it for 30 s.
-const ADDRESS_CACHES: Duration = Duration::from_secs(60);
 
 impl Controller {
     /// A new process gets a new epoch and starts fenced. A repeated request of the same process keeps its
@@ -93,11 +88,7 @@ impl Controller {
             if has_failed && predecessor.is_some_and(|broker| broker.is_active()) {
                 context.liveness.fenced_for_failure(now, id);
             }
-            context.liveness.registered(id);
-            context
-                .liveness
-                .leader_balance()
-                .postpone(context.now, ADDRESS_CACHES);
+            context.liveness.registered(context.now, id);
         }
         Ok(Decision {
             response: Response::RegisterBroker(RegisteredBroker { broker_epoch }),

@@ -343,11 +343,14 @@ impl Controller {
         &self,
         image: &ClusterImage,
         broken_links: BTreeSet<Link>,
+        just_started: &BTreeSet<BrokerId>,
     ) -> (Vec<Record>, bool) {
         self.with_election_configs(image, |mut configs| {
             configs.broken_links = broken_links;
             let changes = partitions(image).filter_map(|found| {
-                if !configs.has_better_leader(found) {
+                let must_wait = |leader: BrokerId| just_started.contains(&leader);
+                if !configs.has_better_leader(found) || configs.preferred_leader(found).is_some_and(must_wait)
+                {
                     return None;
                 }
                 let mut change = configs.change(found);

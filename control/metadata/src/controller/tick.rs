@@ -52,7 +52,9 @@ impl Controller {
             }
         }
         if records.is_empty() && context.liveness.leader_balance().is_due(now) {
-            let (elections, is_all) = self.elect_preferred_leaders(image, context.broken_links());
+            let just_started = context.liveness.just_started(now);
+            let (elections, is_all) =
+                self.elect_preferred_leaders(image, context.broken_links(), &just_started);
             if !elections.is_empty() {
                 tracing::info!(
                     partitions = elections.len(),

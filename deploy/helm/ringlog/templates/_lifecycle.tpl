@@ -17,7 +17,11 @@ startupProbe:
   failureThreshold: 150
 # The kernel accepts connections for a frozen process, so only an answer proves anything.
 livenessProbe:
+  {{- if regexMatch "^0\\.[3-6]\\." (toString .Values.image.tag) }}
+  tcpSocket: {port: admin} # the /health of these versions also fails for an offline partition
+  {{- else }}
   httpGet: {path: "/health?exclude=partitions", port: admin}
+  {{- end }}
   periodSeconds: 10
   timeoutSeconds: 10
   failureThreshold: 6
@@ -30,15 +34,23 @@ lifecycle:
         - bash
         - -c
         - |
-          # Kubernetes may stop this pod while another one is down. The exit code 3 says that waiting helps. The last minute of the
-          # grace period is for the stop itself, and without the service the release is being uninstalled.
+          # Kubernetes may stop this pod while another one is down. The last minute of the grace period is for the stop itself.
+          allowed_at=0 last_answer=0
           while ((SECONDS < 240)); do
-            said=$(ringlog cluster may-stop "$KAFKA_NODE_ID" --timeout-ms 5000
+            said=$(ringlog cluster may-stop "$KAFKA_NODE_ID" --timeout-ms 10000
             {{- if (.Values.decommission).clientSecretName }} --command-config /etc/ringlog/client/client.properties -b {{ include "ringlog.domain" . }}{{ end }} 2>&1)
             code=$?
             [[ $said == "$logged" ]] || echo "$said" > /proc/1/fd/2
             logged=$said
-            ((code == 3)) && timeout 5 bash -c ': < /dev/tcp/{{ include "ringlog.bootstrapHost" . }}/9092' || exit 0
+            case $code in
+              # A pod that has just returned needs the same time as in an update.
+              3) last_answer=$SECONDS allowed_at=$((SECONDS + {{ include "ringlog.readinessDelay" . }})) ;;
+              # An election ends soon. A cluster that is down must not hold up its own repair.
+              1) ((SECONDS < last_answer + 30)) || exit 0 ;;
+              *) last_answer=$SECONDS; ((SECONDS < allowed_at)) || exit 0 ;;
+            esac
+            # Without the service, the release is being uninstalled.
+            timeout 2 bash -c ': < /dev/tcp/{{ include "ringlog.bootstrapHost" . }}/9092' 2>&1 | grep -q 'not known' && exit 0
             sleep 2
           done
 {{- end }}

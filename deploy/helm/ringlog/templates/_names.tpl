@@ -83,6 +83,11 @@ rollingUpdate: {partition: 0}
 {{- end }}
 {{- end }}
 
+{{/* Not empty unless external.bootstrapService is false. */}}
+{{- define "ringlog.hasExternalBootstrap" -}}
+{{- if ne "false" (toString .Values.external.bootstrapService) }}true{{ end }}
+{{- end }}
+
 {{- define "ringlog.firstNodePort" -}}
 {{ .Values.external.firstNodePort | default 30094 | int }}
 {{- end }}

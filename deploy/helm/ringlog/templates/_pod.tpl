@@ -18,6 +18,7 @@ metadata:
     kubectl.kubernetes.io/default-container: ringlog
     # In the ConfigMap, an upgrade would change it before the pod.
     ringlog/client-properties: {{ include "ringlog.profile" . | quote }}
+    ringlog/profile: release
     {{- if eq $external "NodePort" }}
     ringlog/first-node-port: {{ include "ringlog.firstNodePort" . | quote }}
     {{- end }}
@@ -102,13 +103,14 @@ spec:
         - name: KAFKA_ADVERTISED_LISTENERS
           value: INTERNAL://$(POD_NAME).{{ include "ringlog.domain" . }}:9092{{ if $external }},EXTERNAL://{{ include "ringlog.externalAddress" . }}{{ end }}
         {{- end }}
-        {{- if and ($resources.requests).cpu (not ($resources.limits).cpu) }}
+        {{- if and ($resources.requests).cpu (not ($resources.limits).cpu) (not (hasKey (.Values.config | default dict) "ringlog.shards.max")) }}
         # Otherwise the broker would start a shard for each core of its node. Kubernetes rounds the request up.
         - name: KAFKA_RINGLOG_SHARDS_MAX
           valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: "1"}}
         {{- end }}
-        - name: RINGLOG_PROFILE
-          value: /etc/ringlog/profile/client.properties
+        # The profile in use is there. Unlike RINGLOG_PROFILE, it does not apply to a command that names another address.
+        - name: XDG_CONFIG_HOME
+          value: /etc/ringlog/profiles
         - name: KAFKA_RINGLOG_CLUSTER_SECRET
           valueFrom: {secretKeyRef: {name: {{ .Values.clusterSecretName | default (printf "%s-cluster" $name) | quote }}, key: secret}}
         {{- with .Values.login.secretName }}
@@ -137,7 +139,7 @@ spec:
       volumeMounts:
         - {name: data, mountPath: /var/lib/kafka/data}
         - {name: config, mountPath: /mnt/shared/config, readOnly: true}
-        - {name: ringlog-profile, mountPath: /etc/ringlog/profile, readOnly: true}
+        - {name: ringlog-profile, mountPath: /etc/ringlog/profiles/ringlog, readOnly: true}
         {{- if $clientSecret }}
         - {name: ringlog-client, mountPath: /etc/ringlog/client, readOnly: true}
         {{- end }}
@@ -152,7 +154,8 @@ spec:
     - name: ringlog-profile
       downwardAPI:
         items:
-          - {path: client.properties, fieldRef: {fieldPath: "metadata.annotations['ringlog/client-properties']"}}
+          - {path: release.properties, fieldRef: {fieldPath: "metadata.annotations['ringlog/client-properties']"}}
+          - {path: in-use, fieldRef: {fieldPath: "metadata.annotations['ringlog/profile']"}}
     {{- with $clientSecret }}
     - name: ringlog-client
       secret: {secretName: {{ quote . }}, defaultMode: 288, optional: true} # 0440

@@ -38,8 +38,10 @@ spec:
     - {name: registry, port: 8081}
 {{- end }}
 {{- if include "ringlog.externalType" . }}
+{{- if include "ringlog.hasExternalBootstrap" . }}
 {{- $ready := include "ringlog.selector" . | fromYaml }}
 {{- include "ringlog.externalService" (list . (printf "%s-external" $name) $ready .Values.external.bootstrapNodePort) }}
+{{- end }}
 {{- range until (int .Values.replicas) }}
 {{- $pod := printf "%s-%d" $name . }}
 {{- $port := add (include "ringlog.firstNodePort" $) . }}

@@ -46,6 +46,8 @@ pub struct Observation {
     pub unreachable_brokers: Vec<(i32, String)>,
     /// Empty if no quorum has the metadata, or its leader does not answer.
     pub voters: Vec<i32>,
+    /// A quorum has the metadata, but its leader has not answered.
+    pub lacks_voters: bool,
     /// Voters of the metadata quorum that do not fetch from its leader.
     pub silent_voters: Vec<i32>,
     /// Voters that do not answer at their address in the metadata log, with that address.
@@ -317,6 +319,9 @@ impl Observation {
         self.lacks_permission |=
             refused("quorum", answer.error_code, None).is_err_and(|error| error.is_forbidden());
         let logs = answer.topics.iter().flat_map(|topic| &topic.partitions);
+        let mut codes = logs.clone().map(|log| log.error_code).chain([answer.error_code]);
+        self.lacks_voters =
+            codes.any(|code| refused("quorum", code, None).is_err_and(|error| error.is_retriable()));
         let voters = logs.flat_map(|log| &log.current_voters);
         self.voters = voters.clone().map(|voter| voter.replica_id.0).collect();
         // The leader reports its own last fetch as now, by its own clock.

@@ -55,7 +55,8 @@ impl Cluster {
 
 async fn observe_for_stop(cluster: &Cluster, nodes: &[i32]) -> Result<Observation, AskError> {
     let mut seen = Box::pin(observe_now(cluster)).await?;
-    if !has_controller(&seen) || !seen.controller_broker().is_some_and(|id| is_serving(&seen, id)) {
+    let is_answering = seen.controller_broker().is_some_and(|id| is_serving(&seen, id));
+    if !has_controller(&seen) || !is_answering || seen.lacks_voters {
         return Err(AskError::Refused {
             what: "the cost of a stop is unknown".to_owned(),
             code: ErrorCode::NotController,
@@ -181,13 +182,15 @@ fn partition_loss(seen: &Observation, nodes: &[i32], topic: &Topic, partition: &
 }
 
 fn quorum_cost(seen: &Observation, nodes: &[i32]) -> Option<StopCost> {
-    let follows = |id: &&i32| !seen.silent_voters.contains(id) && !seen.fenced_brokers.contains(id);
+    let follows = |id: &&i32| !seen.silent_voters.contains(id);
     if !seen.voters.iter().filter(follows).any(|id| nodes.contains(id)) {
         return None;
     }
-    // An election needs voters that the candidate reaches.
-    let is_reached =
-        |id: &&i32| !seen.is_unreachable(**id) && seen.moved_voters.iter().all(|(moved, _)| moved != *id);
+    // A fenced voter may vote, or may have stopped a moment ago. An election also needs the voter's address.
+    let is_reached = |id: &&i32| {
+        let has_moved = seen.moved_voters.iter().any(|(moved, _)| moved == *id);
+        !seen.fenced_brokers.contains(id) && !seen.is_unreachable(**id) && !has_moved
+    };
     let is_majority = |count: usize| count > seen.voters.len() / 2;
     let others = seen.voters.iter().filter(|id| !nodes.contains(id));
     if is_majority(others.clone().filter(follows).filter(is_reached).count()) {
@@ -201,7 +204,7 @@ fn quorum_cost(seen: &Observation, nodes: &[i32]) -> Option<StopCost> {
         is_temporary,
         action: match is_temporary {
             true => "wait until the other voters follow again; `ringlog cluster quorum` shows them",
-            false => "add voters with `ringlog cluster add-voter`, or accept the outage",
+            false => "run three voters, or accept the outage",
         },
     })
 }
@@ -286,6 +289,7 @@ mod tests {
             "quorum for now"
         );
         assert_eq!(of(|seen| seen.voters = vec![1]), "quorum");
+        assert_eq!(of(|seen| seen.fenced_brokers = vec![1, 3]), "quorum for now");
         assert_eq!(of(|seen| seen.voters = vec![2]), "");
         assert_eq!(of(|seen| seen.voters.clear()), "");
         assert_eq!(of(|seen| seen.lacks_permission = true), "not_permitted");

@@ -123,10 +123,14 @@ fn leaders_do_not_return_within_a_minute_of_a_registration() {
     let mut cluster = unbalanced();
     cluster.liveness.took_over(cluster.now, &cluster.image, None);
     cluster.pass(290_000, &[1, 2]);
-    cluster.register(4, 1, PreviousShutdown::Clean);
-    cluster.pass(59_000, &[1, 2]);
+    cluster.kill(1);
+    cluster.pass(100, &[2]);
+    let epoch = cluster.register(1, 99, PreviousShutdown::Clean);
+    cluster.unfence(1, epoch);
+    cluster.set_isr("t", 0, &[2, 1]);
+    cluster.pass(60_000, &[1, 2]);
     assert_eq!(cluster.shape("t", 0).0, Some(2));
-    cluster.pass(1000, &[1, 2]);
+    cluster.pass(250_000, &[1, 2]);
     assert_eq!(cluster.shape("t", 0).0, Some(1));
 }
 

@@ -36,9 +36,10 @@ fn elect_preferred(cluster: &mut Cluster) -> Result<(), ErrorCode> {
 
 /// Runs the timer's elections. Returns their number.
 fn balance_leaders(cluster: &mut Cluster) -> usize {
-    let (records, _) = cluster
-        .controller
-        .elect_preferred_leaders(&cluster.image, Default::default());
+    let (records, _) =
+        cluster
+            .controller
+            .elect_preferred_leaders(&cluster.image, Default::default(), &Default::default());
     cluster.replay(&records);
     records.len()
 }
