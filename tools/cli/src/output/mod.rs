@@ -1,5 +1,6 @@
 //! Output of the commands: tables and text for people, JSON for programs.
 
+mod foreground;
 pub mod progress;
 mod standard;
 mod terminal;

@@ -1,4 +1,4 @@
-//! Shows the progress of long work on one line of standard error, if that is a terminal.
+//! Shows the progress of long work on one line of standard error, if that is a terminal and the job is in its foreground.
 
 use std::io::IsTerminal;
 use std::time::Duration;
@@ -6,6 +6,7 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
 use reactor::Instant;
 
+use super::foreground::{Foreground, is_in_background};
 use super::{number, standard};
 
 /// The text is cut at the edge of the terminal. No colours, so `NO_COLOR` has nothing to switch off.
@@ -22,7 +23,11 @@ impl Progress {
     pub fn start(total: Option<u64>) -> Progress {
         let template = total.map_or(WITHOUT_TOTAL, |_| WITH_TOTAL);
         let style = ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar());
-        let bar = ProgressBar::with_draw_target(total, ProgressDrawTarget::stderr_with_hz(DRAWS_PER_SECOND));
+        let target = match ProgressDrawTarget::stderr().is_hidden() {
+            true => ProgressDrawTarget::hidden(),
+            false => ProgressDrawTarget::term_like_with_hz(Box::new(Foreground::stderr()), DRAWS_PER_SECOND),
+        };
+        let bar = ProgressBar::with_draw_target(total, target);
         Progress(
             bar.with_style(style.progress_chars("=> "))
                 .with_finish(ProgressFinish::AndClear),
@@ -97,7 +102,7 @@ impl Throughput {
 
     /// Prints the final counts, if progress is shown.
     pub fn finish(mut self) {
-        if self.progress.take().is_some() {
+        if self.progress.take().is_some() && !is_in_background() {
             standard::note(&rate(self.records, self.bytes, self.began));
         }
     }
