@@ -80,6 +80,21 @@ def passwords(t, target):
         terminal.type_unseen(b"Password", b"\x03")
         assert terminal.end()[0] != 0
 
+    with t.case("user create sends a request for each mechanism if the broker rejects them together, as Kafka does"):
+        # A mechanism that is named twice makes ringlog answer as Kafka does.
+        command([RINGLOG, "user", "create", "twice", "--mechanism", "SCRAM-SHA-256,SCRAM-SHA-512,SCRAM-SHA-512", *target], input=b"secret")
+        listed = [line for line in command([RINGLOG, "user", "list", *target])[1].splitlines() if line.startswith("twice")]
+        assert "SCRAM-SHA-256" in str(listed) and "SCRAM-SHA-512" in str(listed), listed
+
+
+def progress(t, target):
+    with t.case("only a job in the foreground draws its progress"):
+        # The pause between the records is longer than that between two draws.
+        job = f"(echo a; sleep 0.4; echo b) | TERM=xterm {RINGLOG} produce coloured {' '.join(target)}"
+        assert "MB/s" in Terminal(["bash", "-mc", job]).end()[1]
+        code, shown = Terminal(["bash", "-mc", f"{job} & wait $!"]).end()
+        assert code == 0 and "MB/s" not in shown and "\x1b" not in shown, (code, shown)
+
 
 def records(t, target):
     def produce(topic, lines):
@@ -133,6 +148,7 @@ def run(t, broker):
     target = ["--bootstrap", broker.bootstrap]
     names(t, target)
     passwords(t, target)
+    progress(t, target)
     records(t, target)
     spreading(t, target)
     doubts(t, target)

@@ -56,7 +56,7 @@ impl Create {
             upsertions.push(upsertion);
         }
         let request = AlterUserScramCredentialsRequest::default().with_upsertions(upsertions);
-        alter(cluster, &request).await?;
+        alter_mechanisms(cluster, &request).await?;
         Ok(Answer::new(json!({"user": self.user}), ()))
     }
 }
@@ -73,15 +73,37 @@ impl Delete {
                     .with_mechanism(info.mechanism)
             });
             let request = AlterUserScramCredentialsRequest::default().with_deletions(deletions.collect());
-            match alter(cluster, &request).await {
-                // An earlier try has deleted it, and its answer was lost.
-                Err(error) if error.code() == Some(ErrorCode::ResourceNotFound) => {}
-                result => result?,
-            }
+            alter_mechanisms(cluster, &request).await?;
             (cluster.report)(&format!("deleted user {user}"));
         }
         Ok(Answer::new(json!({"deleted": self.users}), ()))
     }
+}
+
+/// Changes the mechanisms of one user. ringlog does that in one step. Kafka rejects a request that names a user twice, so it then gets
+/// a request for each mechanism.
+async fn alter_mechanisms(
+    cluster: &Cluster,
+    request: &AlterUserScramCredentialsRequest,
+) -> Result<(), AskError> {
+    let send = async |request: &AlterUserScramCredentialsRequest| match alter(cluster, request).await {
+        // An earlier try has deleted it, and its answer was lost.
+        Err(error) if error.code() == Some(ErrorCode::ResourceNotFound) && request.upsertions.is_empty() => {
+            Ok(())
+        }
+        result => result,
+    };
+    match send(request).await {
+        Err(error) if error.code() == Some(ErrorCode::DuplicateResource) => {}
+        result => return result,
+    }
+    for upsertion in &request.upsertions {
+        send(&AlterUserScramCredentialsRequest::default().with_upsertions(vec![upsertion.clone()])).await?;
+    }
+    for deletion in &request.deletions {
+        send(&AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion.clone()])).await?;
+    }
+    Ok(())
 }
 
 pub(super) async fn alter(
