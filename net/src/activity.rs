@@ -9,6 +9,7 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::client_list::Selection;
 use crate::lag::{Cursor, Lookup};
 use crate::source_commit::{Partitions, Search};
 
@@ -26,6 +27,11 @@ const QUESTION_BYTES_MAX: usize = 6 * i16::MAX as usize + 100;
 pub enum Question {
     /// Gets a [`Report`]. Needs DESCRIBE on the cluster.
     Broker { with_history: bool },
+    /// Gets a [`ClientList`](crate::client_list::ClientList). Needs DESCRIBE on the cluster.
+    Clients { selection: Selection },
+    /// Gets a [`DiskUsage`](crate::disk_usage::DiskUsage) for each online directory. Needs DESCRIBE on the cluster. Strays of topics
+    /// without DESCRIBE are counted, but not named.
+    DiskUsage,
     /// Gets the page `/groups/GROUP` of the admin port, or `null`. Needs DESCRIBE on the group.
     Group { group: String },
     /// Gets a [`tiers::Bucket`](crate::tiers::Bucket), or `null` from a broker without one. Needs DESCRIBE on the cluster.

@@ -23,9 +23,11 @@ pub mod actor;
 #[cfg(test)]
 mod agreement_tests;
 pub mod client;
+pub mod client_list;
 pub mod connection;
 pub mod control_state;
 pub mod damage;
+pub mod disk_usage;
 pub mod fetch;
 pub mod frame;
 pub mod frame_receiver;

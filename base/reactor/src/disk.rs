@@ -256,6 +256,30 @@ pub fn space(path: &Path) -> io::Result<Space> {
     Ok(Space { total, free })
 }
 
+/// Calls `visit` with the name and the allocated bytes of `path` and of all entries below it, as `du` counts them. Skips entries that
+/// vanish or cannot be read, and those on another file system than `device`. Follows a link only at `path` itself. The simulated disk
+/// has no blocks, so nothing is visited there.
+pub fn visit_allocated(path: &Path, device: u64, visit: &mut dyn FnMut(&str, u64)) {
+    use std::os::unix::fs::MetadataExt;
+    /// The unit of `st_blocks`.
+    const STAT_BLOCK_BYTES: u64 = 512;
+    if is_simulated() {
+        return;
+    }
+    let mut note = |path: PathBuf, metadata: io::Result<fs::Metadata>| {
+        let metadata = metadata.ok().filter(|metadata| metadata.dev() == device)?;
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        visit(&name, metadata.blocks() * STAT_BLOCK_BYTES);
+        metadata.is_dir().then_some(path)
+    };
+    let mut dirs = Vec::from_iter(note(path.to_owned(), fs::metadata(path)));
+    while let Some(dir) = dirs.pop() {
+        for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
+            dirs.extend(note(entry.path(), entry.metadata()));
+        }
+    }
+}
+
 /// Whether two paths are known to be on different file systems.
 pub fn are_on_different_devices(one: &Path, other: &Path) -> bool {
     use std::os::unix::fs::MetadataExt;

@@ -13,8 +13,10 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use admin_api::History;
 use coordinator::share::Progress;
 use metadata::image::ClusterImage;
+use node::Node;
 use node::metrics::{GROUPS_MAX, IDLE_SHARE_GROUPS_MAX, Snapshot};
 use reactor::join_all;
 use shard::shares;
@@ -90,7 +92,7 @@ impl LargestLags {
     }
 }
 
-pub async fn collect(main: &Router, out: &mut Snapshot) -> Result<(), ShardGone> {
+pub async fn collect(node: &Node, main: &Router, out: &mut Snapshot) -> Result<(), ShardGone> {
     let mut states: BTreeMap<String, u64> = BTreeMap::new();
     let mut members: BTreeMap<String, usize> = BTreeMap::new();
     let mut idle = BTreeSet::new();
@@ -122,6 +124,7 @@ pub async fn collect(main: &Router, out: &mut Snapshot) -> Result<(), ShardGone>
     if !has_readers {
         return Ok(());
     }
+    History::of(node).lag.collect(out);
     for (Reverse(lag), group, topic) in lags(main).await?.0 {
         let labels = [("group", group.as_str()), ("topic", topic.as_str())];
         out.gauge(

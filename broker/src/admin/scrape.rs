@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use admin_api::SoftwareCounts;
 use engine::journal::JournalMetrics;
 use metadata::image::PartitionImage;
 use node::log_dirs::LogDirs;
@@ -88,11 +89,16 @@ async fn broker(Running { node, main, services }: &Running, all: &mut Snapshot) 
     );
     all.merge(asked.await?);
     all.merge(main.send(ShardId(0), racks::collect).await?);
-    for part in main.everywhere(collect).await {
-        all.merge(part?);
+    let mut software = SoftwareCounts::default();
+    let of_shard = async |shard: Rc<Shard>| (SoftwareCounts::of(&shard).await, collect(shard).await);
+    for part in main.everywhere(of_shard).await {
+        let (counts, metrics) = part?;
+        software.merge(counts);
+        all.merge(metrics);
     }
+    software.collect(all);
     share_groups::collect(main, all).await?;
-    lag::collect(main, all).await
+    lag::collect(node, main, all).await
 }
 
 fn directories(dirs: &LogDirs, out: &mut Snapshot) {

@@ -27,6 +27,7 @@ mod reused_segments;
 mod shard_logs;
 mod stray;
 mod topic_ids;
+mod usage;
 
 pub use crate::format::file_name::stray_dir;
 pub use close::LogsAtClose;
@@ -42,6 +43,7 @@ pub use reserve::reserved_bytes;
 pub use shard_logs::{OpenLogError, ShardLogs};
 pub use stray::{Stray, find_strays, note_high_watermark};
 pub use topic_ids::TOPIC_IDS;
+pub use usage::{PartitionUsage, StrayFolder};
 #[cfg(feature = "internals")]
 pub use {
     files::offset_checkpoint::OffsetCheckpoint,

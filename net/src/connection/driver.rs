@@ -242,6 +242,7 @@ impl<S: Service> Connection<S> {
             }
         }
         let now = now();
+        self.context.received.add(now, received);
         match result {
             Ok(true) => self.peer.borrow_mut().handle_received(now, buffer),
             Ok(false) => self.end_of_stream(buffer),
@@ -351,8 +352,9 @@ impl<S: Service> Connection<S> {
             let bytes: usize = pieces.iter().map(SendChunk::len).sum();
             match self.transport.send(pieces).await {
                 Ok(()) => {
-                    add(&self.counters.bytes_out, bytes as u64);
-                    self.peer.borrow_mut().handle_sent(now());
+                    let now = now();
+                    self.count_sent(now, bytes);
+                    self.peer.borrow_mut().handle_sent(now);
                     self.pump();
                 }
                 Err(error) => return self.fail(CloseReason::Io(error.kind())),
@@ -436,7 +438,7 @@ impl<S: Service> Connection<S> {
                 Ok(sent) => sent,
                 Err(error) => return peer.handle_failure(CloseReason::Io(error.kind())),
             };
-            add(&self.counters.bytes_out, sent as u64);
+            self.count_sent(now, sent);
             if sent == answer.len() {
                 return peer.handle_sent(now);
             }
@@ -444,6 +446,11 @@ impl<S: Service> Connection<S> {
         }
         *self.outgoing.borrow_mut() = Some(pieces);
         self.send_wanted.notify_one();
+    }
+
+    fn count_sent(&self, now: Instant, bytes: usize) {
+        add(&self.counters.bytes_out, bytes as u64);
+        self.context.sent.add(now, bytes);
     }
 
     /// Counts the memory of the unsent answers, and tells the peer which requests may begin beside it.

@@ -13,7 +13,7 @@ use kafka_protocol::protocol::StrBytes;
 use reactor::{Instant, SendChunk};
 use types::Principal;
 
-use super::{Account, CloseReason, OutletRef, Throttle};
+use super::{Account, CloseReason, Meter, OutletRef, Throttle};
 use crate::actor::Actor;
 use crate::header::RequestHeader;
 use crate::member_proof::ProofServer;
@@ -113,6 +113,8 @@ pub struct ConnectionContext {
     pub client_id: RefCell<StrBytes>,
     /// Name and version of the client's software, if it has sent them with ApiVersions.
     pub client_software: RefCell<Option<(StrBytes, StrBytes)>>,
+    pub received: Meter,
+    pub sent: Meter,
     pub throttle: Throttle,
     pub outlet: OutletRef,
     /// The memory that its requests cause beyond their own bytes.

@@ -12,7 +12,7 @@ use super::driver::{Connection, serve};
 use super::relief;
 use super::request_memory::RequestMemory;
 use super::work_memory::{Room, WorkMemory};
-use super::{CloseReason, ConnectionContext, ConnectionCounters, ConnectionId, Limits, Service};
+use super::{CloseReason, ConnectionContext, ConnectionCounters, ConnectionId, Limits, Meter, Service};
 use crate::actor::Actor;
 use crate::sasl::Session;
 use crate::transport::Transport;
@@ -93,6 +93,14 @@ impl<S: Service> Connections<S> {
         self.len() == 0
     }
 
+    /// The open connections, oldest first.
+    pub fn contexts(&self) -> Vec<Rc<ConnectionContext>> {
+        let open = self.0.open.borrow();
+        open.values()
+            .map(|connection| connection.context.clone())
+            .collect()
+    }
+
     /// Starts a task that serves a connection until it ends, and then drops `slot`. While draining, new connections
     /// are closed at once.
     pub fn serve(&self, transport: Transport, listener: &Rc<str>, slot: impl Sized + 'static) {
@@ -132,6 +140,8 @@ impl<S: Service> Connections<S> {
             principal: RefCell::new(transport.principal()),
             client_id: RefCell::default(),
             client_software: RefCell::new(None),
+            received: Meter::new(now()),
+            sent: Meter::new(now()),
             throttle: Default::default(),
             outlet: Default::default(),
             memory: shared.work.account(),

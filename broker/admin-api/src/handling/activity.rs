@@ -18,7 +18,7 @@ use shard::coordinators::source_commits;
 use shard::{Router, Shard, ShardGone};
 use types::{AclOperation, ErrorCode, LeanSort, ResourceType};
 
-use super::{damage, group_explanation, lag, metadata_log, quorum, tiers};
+use super::{client_list, damage, disk_usage, group_explanation, lag, metadata_log, quorum, tiers};
 use crate::history::{History, Sample, ShardSample};
 
 const PRODUCE: i16 = 0;
@@ -28,10 +28,15 @@ const NAME_CHARS_MAX: usize = 255;
 
 /// Keeps the broker's history until a shard ends. Runs on the main thread.
 pub async fn keep_history(node: Arc<Node>, main: Rc<Router>) {
-    if node.config.console.mode != ConsoleMode::Off {
-        reactor::spawn(lag::keep_history(node.clone(), main.clone())).detach();
-    }
+    let mut samples_lag = false;
     loop {
+        // Only the console and the metrics read the samples of lag.
+        if !samples_lag
+            && (node.config.console.mode != ConsoleMode::Off || History::of(&node).lag.is_scraped())
+        {
+            samples_lag = true;
+            reactor::spawn(lag::keep_history(node.clone(), main.clone())).detach();
+        }
         let answers = main.everywhere(async |shard: Rc<Shard>| sample(&shard)).await;
         let Ok(shards) = answers.into_iter().collect::<Result<Vec<_>, _>>() else {
             return;
@@ -69,6 +74,16 @@ pub async fn answer(
                 }
                 Ok(activity::encode(&report))
             }
+        },
+        Some(Question::Clients { selection }) => match context.require_on_cluster(AclOperation::Describe) {
+            Err(code) => Err(code),
+            Ok(()) => client_list::answer(shard, selection).await?,
+        },
+        Some(Question::DiskUsage) => match context.require_on_cluster(AclOperation::Describe) {
+            Err(code) => Err(code),
+            Ok(()) => disk_usage::measure(shard, context)
+                .await?
+                .map(|usage| activity::encode(&usage)),
         },
         Some(Question::Clock) => context
             .require_on_cluster(AclOperation::Describe)

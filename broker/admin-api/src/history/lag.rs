@@ -8,6 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use net::lag::{Oldest, Sample};
+use node::metrics::Snapshot;
 use reactor::Instant;
 
 const KEPT: Duration = Duration::from_secs(3600);
@@ -44,6 +45,7 @@ struct Kept {
     /// The times of the samples, oldest first, also by the wall clock.
     times: VecDeque<(Instant, i64)>,
     groups: BTreeMap<String, BTreeMap<String, Series>>,
+    is_scraped: bool,
 }
 
 /// Each point holds until the next one.
@@ -108,6 +110,41 @@ impl LagHistory {
             .iter()
             .filter(|(at, _)| now.saturating_since(*at) <= span);
         recent.filter_map(sample).collect()
+    }
+
+    /// Adds the time lags of the last sample to a scrape.
+    pub fn collect(&self, out: &mut Snapshot) {
+        self.visit_last_ages(&mut |group, topic, age| {
+            out.gauge(
+                "group_lag_seconds",
+                "Age of the oldest record that a group has not committed.",
+                &[("group", group), ("topic", topic)],
+                age.as_secs_f64(),
+            );
+        });
+    }
+
+    /// Whether a scrape has wanted the samples.
+    pub fn is_scraped(&self) -> bool {
+        self.lock().is_scraped
+    }
+
+    /// The ages count up to the sample, because the group may have moved on since. An age that is known only as a lower bound is
+    /// visited too: the group is then furthest behind, and an alert must not fall silent.
+    fn visit_last_ages(&self, visit: &mut dyn FnMut(&str, &str, Duration)) {
+        let mut kept = self.lock();
+        kept.is_scraped = true;
+        let Some((_, wall_ms)) = kept.times.back() else {
+            return;
+        };
+        for (group, topics) in &kept.groups {
+            for (topic, series) in topics {
+                let backlog = series.back().and_then(|(_, backlog)| *backlog);
+                if let Some(age_ms) = backlog.and_then(|backlog| backlog.oldest.age_ms(*wall_ms)) {
+                    visit(group, topic, Duration::from_millis(age_ms));
+                }
+            }
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, Kept> {
@@ -190,6 +227,25 @@ mod tests {
             [(20_000, 5, 2000), (10_000, 5, 12_000), (0, 6, 22_000)]
         );
         assert_eq!(of(|_| false), []);
+    }
+
+    /// Breaks in production: the alert on a stuck group never fires, or one on a lost leader reports that the group has caught up.
+    #[test]
+    fn the_metric_has_the_known_ages_of_the_last_sample() {
+        let history = LagHistory::default();
+        let with = |oldest| Some(Backlog { records: 1, oldest });
+        let topics = [
+            ("closed", with(Oldest::UNKNOWN)),
+            ("done", Some(Backlog::default())),
+            ("leaderless", None),
+            ("stuck", backlog(5, 8000)),
+            ("tiered", with(Oldest::at(1000).and(Oldest::UNKNOWN))),
+        ];
+        add(&history, 10, &topics);
+        add(&history, 70, &topics);
+        let mut ages = Vec::new();
+        history.visit_last_ages(&mut |_, topic, age| ages.push(format!("{topic} {}", age.as_secs())));
+        assert_eq!(ages, ["done 0", "stuck 62", "tiered 69"]);
     }
 
     /// Breaks in production: an abandoned group fills the memory, loses its history after an hour, or outlives its deletion.

@@ -1,4 +1,4 @@
-//! The recent past of a broker, for the charts of the console.
+//! The recent past of a broker, for the charts of the console and the metric of time lag.
 
 mod lag;
 mod traffic;

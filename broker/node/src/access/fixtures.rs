@@ -29,6 +29,8 @@ pub fn connection() -> Rc<ConnectionContext> {
         principal: RefCell::new(Principal::anonymous()),
         client_id: RefCell::default(),
         client_software: RefCell::default(),
+        received: Default::default(),
+        sent: Default::default(),
         throttle: Default::default(),
         outlet: Default::default(),
         memory: Default::default(),

@@ -50,6 +50,7 @@ pub use followers::Followers;
 pub use loss::Loss;
 pub use repair::{Change, RepairError, apply as apply_change, replace_checkpoint, write_checkpoint};
 pub use room::await_unless_full;
+pub use saved_records::FOLDER as SAVED_RECORDS_FOLDER;
 pub use serve::{FollowerCall, answer};
 pub use session::FollowerSessions;
 pub use throttles::Throttles;

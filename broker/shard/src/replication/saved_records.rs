@@ -15,7 +15,7 @@ use types::Offset;
 
 use crate::partition::whole_log::read_chunk;
 
-const FOLDER: &str = "ringlog-truncated";
+pub const FOLDER: &str = "ringlog-truncated";
 /// The folders between the log directory and the file.
 const DEPTH: usize = 3;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::LocalBoxFuture;
 use metadata::image::ClusterImage;
 use net::actor::Actor;
-use net::connection::{ConnectionCounters, ConnectionId, Connections, Service};
+use net::connection::{ConnectionContext, ConnectionCounters, ConnectionId, Connections, Service};
 use net::transport::Transport;
 use node::access::{REVOKED, is_revoked};
 use node::admission::Admission;
@@ -45,6 +45,9 @@ pub trait Clients {
     fn revoke_sessions(&self, image: &ClusterImage);
 
     fn counters(&self) -> &ConnectionCounters;
+
+    /// The open connections, oldest first.
+    fn contexts(&self) -> Vec<Rc<ConnectionContext>>;
 
     /// Memory in use: for the bytes of requests, and for unsent responses and decoded entries.
     fn memory_bytes(&self) -> (usize, usize);
@@ -100,6 +103,10 @@ impl<S: Service> Clients for Connections<S> {
 
     fn counters(&self) -> &ConnectionCounters {
         Connections::counters(self)
+    }
+
+    fn contexts(&self) -> Vec<Rc<ConnectionContext>> {
+        Connections::contexts(self)
     }
 
     fn memory_bytes(&self) -> (usize, usize) {
