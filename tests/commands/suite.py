@@ -18,6 +18,7 @@ sys.path.append(str(Path(__file__).resolve().parent))
 import balancing
 import groups
 import mirrors
+import questions
 import texts
 import trouble
 
@@ -56,6 +57,7 @@ PRINTING = {
     "cluster health": [],
     "cluster brokers": [],
     "cluster activity": [],
+    "cluster clients": [],
     "cluster log": [],
     "cluster log-dirs": [],
     "cluster features": [],
@@ -276,8 +278,9 @@ def run(t):
         code, _, err = command([RINGLOG, "topic", "describe", "nothing", *bootstrap], check=False)
         assert code == 1 and "UNKNOWN_TOPIC_OR_PARTITION" in err and "trying again" not in err, err
 
-    texts.run(t, broker)
-    balancing.run(t, broker)
-    groups.run(t)
-    mirrors.run(t)
-    trouble.run(t)
+    with questions.asked(t):
+        texts.run(t, broker)
+        balancing.run(t, broker)
+        groups.run(t)
+        mirrors.run(t)
+        trouble.run(t)

@@ -9,7 +9,7 @@ from suite import wait_until
 from wire import Wire, int8, string, uvarint
 
 DESCRIBE_CLUSTER, TAG = 60, 10_100
-INVALID_REQUEST, GROUP_AUTHORIZATION_FAILED = 42, 30
+INVALID_REQUEST, GROUP_AUTHORIZATION_FAILED, CLUSTER_AUTHORIZATION_FAILED = 42, 30, 31
 HOSTILE = [b"", b"\xff\x00", b"null", b"{}", b'{"about":"nothing"}', b'{"about":"group","group":7}', b'{"about":"group","group":"\\ud800"}',
            b'{"about":"broker","with_history":1e999}', b'{"a":' + b"[" * 100_000, b'{"about":"group","group":"' + b"x" * 2_000_000 + b'"}']
 
@@ -33,8 +33,14 @@ def run(t, consoles, bob):
         error, report = ask(wire, b'{"about":"broker","with_history":true}')
         assert error == 0 and report["core_loads"] and report["store"]["kind"] == "quorum", report
 
-    with t.case("activity: the command needs DESCRIBE on the cluster"):
-        assert "CLUSTER_AUTHORIZATION_FAILED" in bob.refused("cluster activity")
+    with t.case("activity: the commands and their questions need DESCRIBE on the cluster"):
+        for words in ["cluster activity", "cluster clients"]:
+            assert "CLUSTER_AUTHORIZATION_FAILED" in bob.refused(words)
+        node = consoles.cluster[1]
+        with Wire((node.host, int(node.secured.split(":")[1]))) as wire:
+            wire.call(SASL_HANDSHAKE, 1, string("PLAIN"))
+            assert code(wire.call(SASL_AUTHENTICATE, 0, plain("bob", "bob"))) == 0
+            assert ask(wire, b'{"about":"disk_usage"}') == (CLUSTER_AUTHORIZATION_FAILED, None)
 
     with t.case("activity: the explanation of a group needs DESCRIBE on the group"):
         shell.text("consume orders --to-end --group crew")

@@ -2,6 +2,7 @@
 
 import re
 import tempfile
+from contextlib import ExitStack
 from pathlib import Path
 
 import activity_cases
@@ -9,6 +10,10 @@ from browser import MARKUP, assert_fits, assert_text, expect
 from consoles import consoles
 from shell import Shell
 from suite import wait_until
+from tables import await_rows, json_of, rows
+from wire import Wire, request
+
+API_VERSIONS = 18
 
 
 def row(page, broker):
@@ -62,13 +67,39 @@ def traffic(t, page, consoles):
         assert [page.request.get(f"broker?id={wrong}").status for wrong in ["9", "two", ""]] == [404, 400, 400]
 
 
+def questions(t, page, consoles):
+    with t.case("overview: the count of connections leads to the clients of all brokers"), ExitStack() as connections:
+        for node in consoles.cluster.nodes:
+            wire = connections.enter_context(Wire(node.address))
+            wire.send(request(API_VERSIONS, 0, 0, b"", f"guest{MARKUP}"))
+            wire.answer()
+        page.goto("./")
+        page.locator(".figures div").filter(has_text="Connections").get_by_role("link").click()
+        page.get_by_role("searchbox").fill("guest")
+        page.wait_for_url(re.compile("q=guest"))
+        await_rows(page, "clients", ["Client id", "Principal", "Connections"], [(f"guest{MARKUP}", "User:ANONYMOUS", "3")])
+        assert_text(page)
+        assert_fits(page)
+        assert json_of(page)["rows"][0].keys() == consoles.shell.json("cluster clients --search guest")["rows"][0].keys()
+        page.goto("clients?broker=2&by=connection&clients.q=guest")
+        assert rows(page, "clients", "Broker", "Client id") == [("2", f"guest{MARKUP}")]
+        assert_fits(page)
+
+    with t.case("overview: a broker's page says what uses its disk"):
+        page.goto("broker?id=2")
+        page.get_by_role("link", name="Disks").click()
+        expect(page.get_by_role("table", name="uses")).to_contain_text(re.compile("metadata.*others", re.DOTALL))
+        assert_fits(page)
+        assert json_of(page)[0]["usage"].keys() == consoles.shell.json("cluster log-dirs --broker 2")[0]["usage"].keys()
+
+
 def without_permission(t, consoles):
     with t.case("overview: a user without permissions sees the brokers, and no traffic"), consoles.tab(user="bob") as page:
         expect(page.get_by_role("table", name="brokers").locator("tbody tr")).to_have_count(3)
         expect(page.locator("#traffic")).to_contain_text("need DESCRIBE on the cluster")
         expect(page.locator("#first-steps")).to_contain_text("No topics that you may see")
         expect(page.locator(".chart, .gauge")).to_have_count(0)
-        assert page.request.get("broker?id=1&json=1").status == 403
+        assert [page.request.get(path).status for path in ["broker?id=1&json=1", "clients", "broker-disks?id=1"]] == [403] * 3
 
 
 def failures(t, page, cluster):
@@ -96,6 +127,7 @@ def run(t, browser):
     with consoles(t, browser, secured=True, settings={"broker.rack": MARKUP}) as secured, secured.tab() as page:
         new_cluster(t, page, secured.shell)
         traffic(t, page, secured)
+        questions(t, page, secured)
         without_permission(t, secured)
         with tempfile.TemporaryDirectory() as folder:
             activity_cases.run(t, secured, Shell.of_user(secured.cluster[1].secured, "bob", Path(folder)))

@@ -56,7 +56,9 @@ def listing(t, page, cluster, shell):
         page.goto("topic-groups?name=orders")
         await_rows(page, "groups", ["Group", "Partitions", "Lag"], [(MARKUP, "1 of 2", "18")])
         assert_text(page)
-        assert json_of(page) == shell.json("group lag --topic orders") and shell.json("group lag --topic audit")["rows"] == []
+        shown, printed = json_of(page), shell.json("group lag --topic orders")
+        assert shown["rows"][0].pop("time_lag_ms") > 0 and printed["rows"][0].pop("time_lag_ms") > 0
+        assert shown == printed and shell.json("group lag --topic audit")["rows"] == []
         assert_fits(page)
         assert page.goto("topic?name=ordres").status == 404
 

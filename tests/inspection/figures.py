@@ -78,7 +78,7 @@ def lag(t, admin):
             ("search", 1, 2, 2000), ("billing", 2, 4, 548), ("audit", 1, 3, 0)]
         assert [(row["topic"], row["lag"]) for row in admin.json("group lag billing --by topic")["rows"]] == [("archive", 500), ("orders", 48)]
         one = admin.text("group lag billing").splitlines()
-        assert one[1].split() == ["billing", "Empty", "archive", "1", "1500", "2000", "500"] and one[-1] == "total lag 548", one
+        assert one[1].split()[:7] == ["billing", "Empty", "archive", "1", "1500", "2000", "500"] and one[-1] == "total lag 548", one
         assert "GROUP_ID_NOT_FOUND" in admin.refused("group lag billing biling")
 
     with t.case("the name of a group cannot forge a row"):

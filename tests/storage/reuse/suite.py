@@ -6,6 +6,7 @@ import json
 import shutil
 
 from broker import TARGET, java
+from shell import Shell
 from storage import SmallDisk, copy_image, kcat, metric, tool
 from suite import Skip, command, wait_until
 
@@ -120,6 +121,8 @@ def cases(t, broker, disk):
 
     with t.case("the space of deleted segments comes back when the disk fills"):
         wait_until(lambda: stream.produce_until_reused(directory) or metric(broker, "log_directory_reusable_bytes"), "space waits")
+        wait_until(lambda: stream.produce_until_reused(directory) or Shell(broker.bootstrap).json("cluster log-dirs")[0]["usage"]["spares"],
+                   "log-dirs to count the spares")
         command(["fallocate", "-l", "250M", disk.mount / "other"])
         wait_until(lambda: metric(broker, "log_directory_reusable_bytes") == 0, "nothing waits for reuse")
         wait_until(lambda: not [*directory.glob("*.deleted"), *directory.glob("ringlog-reused-segment")], "the old blocks are free")

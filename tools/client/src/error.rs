@@ -60,8 +60,6 @@ pub enum AskError {
     Build(#[from] engine::batch::BuildError),
     #[error("a replication factor of {0}: expected 1 or more, or -1 for the broker's default")]
     ReplicationFactor(i16),
-    #[error("the broker does not tell its activity: it is no ringlog, or an earlier version")]
-    NoActivity,
     #[error("the broker cannot show {0}: it is not ringlog, or an earlier version")]
     NotShown(&'static str),
     #[error(

@@ -14,6 +14,7 @@
 //! | lag as a time, and its history | `time_lags`, `lag_histories` | [`TimeLags`], [`LagPoint`] |
 //! | health | `health`, `describe_brokers`, `observe` | [`Health`], [`Broker`], [`Observation`] and its [`Verdict`] |
 //! | traffic, latency, throttled clients | `activity` | [`Activity`], [`Flow`] |
+//! | connected clients, the use of the disks | `clients`, `disks` | [`Clients`], [`Disks`] |
 //! | transactions | `transactions`, `transaction`, `producers` | [`ListedTransaction`], [`Transaction`], [`ProducerState`] |
 //! | a glance, also while brokers fail | `survey_groups`, `known_lag`, `known_offsets`, `open_transactions` | [`Survey`], [`OpenTransactions`] |
 //! | delegation tokens | `tokens` | [`DelegationToken`] |
@@ -68,7 +69,7 @@ mod transaction_outcome;
 mod usage;
 
 pub use access::ClientQuota;
-pub use activity::{Activity, BrokerActivity, Flow, Report, Store, Throttled};
+pub use activity::{Activity, BrokerActivity, Clients, Disks, Flow, Report, Store, Throttled};
 pub use assignment::{TopicPartitions, decode_assignment, encode_assignment, encode_subscription};
 pub use balance::balance_status_of;
 pub use batches::FetchedBatch;

@@ -30,6 +30,25 @@ pub fn bytes(bytes: u64) -> String {
     format!("{bytes} B")
 }
 
+/// A duration in its two largest units, down to seconds.
+pub fn age(ms: u64) -> String {
+    let parts = [
+        ("d", ms / 86_400_000),
+        ("h", ms / 3_600_000 % 24),
+        ("min", ms / 60_000 % 60),
+        ("s", ms / 1000 % 60),
+    ];
+    let shown = parts.into_iter().skip_while(|(_, count)| *count == 0).take(2);
+    let shown = shown
+        .filter(|(_, count)| *count > 0)
+        .map(|(unit, count)| format!("{} {unit}", grouped(count)));
+    match ms {
+        0 => "0 s".to_owned(),
+        1..1000 => "< 1 s".to_owned(),
+        _ => Vec::from_iter(shown).join(" "),
+    }
+}
+
 /// Microseconds as us, ms or s.
 pub fn micros(us: f64) -> String {
     if us < 1_000.0 {
@@ -56,6 +75,24 @@ mod tests {
         assert_eq!(
             [12.4, 1500.0, 2_500_000.0].map(micros),
             ["12 us", "1.50 ms", "2.50 s"]
+        );
+    }
+
+    /// Breaks in production: a group that is almost three hours behind seems to be two hours behind.
+    #[test]
+    fn an_age_has_two_units() {
+        let ages = [0, 999, 59_999, 61_000, 3_600_999, 10_740_000, 90_061_000].map(age);
+        assert_eq!(
+            ages,
+            [
+                "0 s",
+                "< 1 s",
+                "59 s",
+                "1 min 1 s",
+                "1 h",
+                "2 h 59 min",
+                "1 d 1 h"
+            ]
         );
     }
 }

@@ -17,6 +17,8 @@ pub struct Table {
     columns: Vec<&'static str>,
     rows: Vec<Vec<Value>>,
     units: BTreeMap<&'static str, Unit>,
+    /// The columns whose JSON key is not their name.
+    keys: BTreeMap<&'static str, &'static str>,
     /// By row and column.
     styles: BTreeMap<(usize, &'static str), Style>,
 }
@@ -27,6 +29,7 @@ impl Table {
             columns: columns.into(),
             rows: Vec::new(),
             units: BTreeMap::new(),
+            keys: BTreeMap::new(),
             styles: BTreeMap::new(),
         }
     }
@@ -34,6 +37,12 @@ impl Table {
     /// How a terminal shows the numbers of these columns. Pipes and JSON get them as they are.
     pub fn with_unit(mut self, columns: &[&'static str], unit: Unit) -> Table {
         self.units.extend(columns.iter().map(|column| (*column, unit)));
+        self
+    }
+
+    /// Gives a column another key in JSON, such as one that names its unit.
+    pub fn with_key(mut self, column: &'static str, key: &'static str) -> Table {
+        self.keys.insert(column, key);
         self
     }
 
@@ -60,7 +69,11 @@ impl Table {
 
     /// An array with an object per row. The keys are the column names.
     pub fn to_json(&self) -> Value {
-        let keys: Vec<String> = self.columns.iter().copied().map(key).collect();
+        let keys: Vec<String> = self
+            .columns
+            .iter()
+            .map(|column| key(self.keys.get(column).unwrap_or(column)))
+            .collect();
         let object =
             |row: &Vec<Value>| Value::Object(keys.iter().cloned().zip(row.iter().cloned()).collect());
         Value::Array(self.rows.iter().map(object).collect())

@@ -3,13 +3,14 @@
 pub mod activity;
 pub mod balance;
 mod brokers;
+pub mod clients;
 pub mod decommission;
 pub mod elect_leaders;
 mod features;
 mod health;
 mod info;
 mod log;
-mod log_dirs;
+pub mod log_dirs;
 mod quorum;
 mod store;
 mod unregister;
@@ -31,11 +32,13 @@ pub enum ClusterAction {
     Brokers(brokers::Brokers),
     /// Show the traffic, latency and processor load of each broker, and the clients that quotas delay now.
     Activity(activity::Activity),
+    /// List the connected clients, with their principal, software, address and recent traffic.
+    Clients(clients::Clients),
     /// Show the metadata log, a line for each record: elections, registrations, fenced brokers, leaders and configs.
     ///
     /// With --json, each line is an object.
     Log(log::Log),
-    /// Show log directories, with their space and the size of their partitions.
+    /// Show log directories, with all that uses their disks and what frees it, or the size of each partition.
     LogDirs(log_dirs::LogDirs),
     /// Show features and API versions of a broker, or change feature levels.
     Features(features::Features),
@@ -77,6 +80,7 @@ impl ClusterAction {
             Self::Health(action) => action.run(),
             Self::Brokers(action) => action.run(),
             Self::Activity(action) => action.run(),
+            Self::Clients(action) => action.run(),
             Self::Log(action) => action.run(),
             Self::LogDirs(action) => action.run(),
             Self::Features(action) => action.run(),

@@ -22,16 +22,19 @@ pub struct Lag {
     /// The unit that a row sums up. By default a partition if groups are named, and otherwise a group.
     #[arg(long, value_name = "ROW", value_parser = one_of::<By>())]
     by: Option<By>,
-    /// The order of the rows: the largest lag first, or by name.
+    /// The order of the rows: the largest lag or time lag first, or by name.
     #[arg(long, value_name = "KEY", default_value = "lag", value_parser = one_of::<Sort>())]
     sort: Sort,
+    /// Let the leaders open idle logs to read the time lag. Without it, a log that is unused since its broker started has none.
+    #[arg(long)]
+    open_logs: bool,
     #[command(flatten)]
     watch: Watch,
     #[command(flatten)]
     target: Target,
 }
 
-request!(Lag as flags => group::Lag { groups, topic, by, sort: unless(flags.sort, Sort::Lag) });
+request!(Lag as flags => group::Lag { groups, topic, by, sort: unless(flags.sort, Sort::Lag), open_logs });
 
 impl Lag {
     pub fn run(self) -> Result<(), CliError> {

@@ -56,16 +56,18 @@ fn every_field_of_a_request_survives_its_command_line() {
         crate::Audit: "audit --last 1000";
         cluster::activity::Activity: "cluster activity --broker 1 --history";
         cluster::balance::Balance: "cluster balance", "cluster balance --no-preview";
+        cluster::clients::Clients: "cluster clients", "cluster clients --broker 1 --by software --search 'a b' --sort out --limit 5";
         cluster::decommission::Decommission:
             "cluster decommission 4 5", "cluster decommission 4 --directory /b --dry-run", "cluster decommission --from 3";
         cluster::elect_leaders::ElectLeaders: "cluster elect-leaders", "cluster elect-leaders t:0,1 --unclean";
+        cluster::log_dirs::LogDirs: "cluster log-dirs", "cluster log-dirs --broker 1 --partitions";
         config::alter::Set: "config set a=b=c --topic t --dry-run", "config set a= --broker default";
         config::alter::Unset: "config unset a --group g --dry-run", "config unset root --broker-logger 1";
         config::describe::Describe: "config describe --broker 1 --all";
         group::delete::Delete: "group delete ''", "group delete --all --type streams --delete-all-internal-topics";
         group::describe::Describe:
             "group describe 'a b'", "group describe g --state --offsets --members --rebalances --topology --verbose";
-        group::lag::Lag: "group lag --topic t", "group lag g --by topic --sort name";
+        group::lag::Lag: "group lag --topic t", "group lag g --by topic --sort time --open-logs";
         group::list::List: "group list", "group list --state Stable --type share";
         group::remove_members::RemoveMembers:
             "group remove-members g --member m --instance i --reason r", "group remove-members g --all";

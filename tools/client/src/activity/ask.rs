@@ -4,9 +4,13 @@ use bytes::Bytes;
 use kafka_protocol::messages::DescribeClusterRequest;
 use net::activity::{self, Question, Report, TAG, Throttled};
 use reactor::join_all;
+use types::ErrorCode;
 
 use super::Flow;
 use crate::{AskError, Cluster, refused};
+
+/// The id of each broker that has not answered, with the reason.
+type Failures = Vec<(i32, AskError)>;
 
 /// The activity of the live brokers.
 #[derive(Debug, Default)]
@@ -68,38 +72,58 @@ impl Cluster {
     }
 
     async fn ask_activity(&self, only: Option<i32>, question: &Question) -> Result<Activity, AskError> {
+        let decode = |id, answer: &[u8]| {
+            let report: Report = activity::decode(answer)?;
+            let clock_lag_ms = reactor::wall_ms().saturating_sub(report.recent.end_ms);
+            Some(BrokerActivity {
+                id,
+                report,
+                clock_lag_ms,
+            })
+        };
+        let (brokers, missing) = self.ask_each(only, "its activity", question, &decode).await?;
+        Ok(Activity { brokers, missing })
+    }
+
+    /// The decoded answers of the live brokers or of `only` one, and the failures by broker id. Fails only if no broker answers.
+    pub(super) async fn ask_each<T>(
+        &self,
+        only: Option<i32>,
+        what: &'static str,
+        question: &Question,
+        decode: &dyn Fn(i32, &[u8]) -> Option<T>,
+    ) -> Result<(Vec<T>, Failures), AskError> {
         self.metadata(Some(&[])).await?;
         if !self.is_ringlog().await? {
-            return Err(AskError::NoActivity);
+            return Err(AskError::NotShown(what));
         }
         let ask = async |id| {
-            let answer = self.ask_privately(id, question).await?;
-            let report: Report = answer
-                .and_then(|answer| activity::decode(&answer))
-                .ok_or(AskError::NoActivity)?;
-            Ok(BrokerActivity {
-                id,
-                clock_lag_ms: reactor::wall_ms().saturating_sub(report.recent.end_ms),
-                report,
-            })
+            let answer = match self.ask_privately(id, question).await {
+                // The broker knows other questions, but not this one.
+                Err(error) if error.code() == Some(ErrorCode::InvalidRequest) => None,
+                answer => answer?,
+            };
+            answer
+                .and_then(|answer| decode(id, &answer))
+                .ok_or(AskError::NotShown(what))
         };
         let ids: Vec<i32> = only.map_or_else(|| self.brokers().into_keys().collect(), |id| vec![id]);
         let answers = join_all(ids.iter().copied().map(ask)).await;
-        let mut activity = Activity::default();
+        let (mut found, mut missing) = (Vec::new(), Vec::new());
         for (id, answer) in ids.into_iter().zip(answers) {
             match answer {
-                Ok(broker) => activity.brokers.push(broker),
-                Err(error) => activity.missing.push((id, error)),
+                Ok(answer) => found.push(answer),
+                Err(error) => missing.push((id, error)),
             }
         }
-        if !activity.brokers.is_empty() {
-            return Ok(activity);
+        if !found.is_empty() {
+            return Ok((found, missing));
         }
         // A refusal says more than a broker that is down.
-        let errors = activity.missing.into_iter().map(|(_, error)| error);
+        let errors = missing.into_iter().map(|(_, error)| error);
         errors
             .min_by_key(AskError::is_retriable)
-            .map_or(Ok(Activity::default()), Err)
+            .map_or(Ok((found, Vec::new())), Err)
     }
 
     /// `None`: the broker is too old for the question.

@@ -21,6 +21,17 @@ const QUESTIONS_PER_LEADER_MAX: usize = 8;
 pub struct TimeLags(BTreeMap<Cursor, Unread>);
 
 impl TimeLags {
+    /// The oldest unread record of all these partitions.
+    pub fn oldest(&self, partitions: &[PartitionLag]) -> Oldest {
+        let each = partitions.iter().map(|partition| self.of(partition));
+        each.fold(Oldest::default(), Oldest::and)
+    }
+
+    /// Whether the group is behind in this partition, and its leader has not answered. Kafka never does.
+    pub fn is_unanswered(&self, partition: &PartitionLag) -> bool {
+        cursor(partition).is_some_and(|cursor| !self.0.contains_key(&cursor))
+    }
+
     pub fn of(&self, partition: &PartitionLag) -> Oldest {
         match cursor(partition) {
             Some(cursor) => self
@@ -58,8 +69,12 @@ pub struct LagPoint {
 }
 
 impl Cluster {
-    /// Needs DESCRIBE on the topics. A leader opens an idle log for it once.
-    pub async fn time_lags(&self, partitions: impl Iterator<Item = &PartitionLag>) -> TimeLags {
+    /// Needs DESCRIBE on the topics. With [`Lookup::AllLogs`], a leader opens an idle log for it once.
+    pub async fn time_lags(
+        &self,
+        partitions: impl Iterator<Item = &PartitionLag>,
+        lookup: Lookup,
+    ) -> TimeLags {
         let cursors: BTreeSet<Cursor> = partitions.filter_map(cursor).lean_collect();
         let mut names = Vec::from_iter(cursors.iter().map(|cursor| &*cursor.topic));
         names.dedup();
@@ -69,7 +84,7 @@ impl Cluster {
         let found = in_time(self.metadata(Some(&names))).await;
         let found = found.into_iter().flat_map(|answer| answer.topics);
         let topics = Vec::from_iter(found.flat_map(Topic::from_metadata));
-        TimeLags(self.unread(&topics, cursors, Lookup::AllLogs).await)
+        TimeLags(self.unread(&topics, cursors, lookup).await)
     }
 
     /// The first offset and the end of each partition, by its number. Opens no log.

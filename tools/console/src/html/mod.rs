@@ -6,5 +6,5 @@ pub mod frame;
 pub mod list;
 mod parts;
 
-pub use operations::number::counted;
+pub use operations::number::{age, counted};
 pub use parts::*;

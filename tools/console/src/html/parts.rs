@@ -85,25 +85,6 @@ pub fn zone() -> Markup {
     html! { span data-zone { "UTC" } }
 }
 
-/// A duration in its two largest units, down to seconds.
-pub fn age(ms: u64) -> String {
-    let parts = [
-        ("d", ms / 86_400_000),
-        ("h", ms / 3_600_000 % 24),
-        ("min", ms / 60_000 % 60),
-        ("s", ms / 1000 % 60),
-    ];
-    let shown = parts.into_iter().skip_while(|(_, count)| *count == 0).take(2);
-    let shown = shown
-        .filter(|(_, count)| *count > 0)
-        .map(|(unit, count)| format!("{} {unit}", number::grouped(count)));
-    match ms {
-        0 => "0 s".to_owned(),
-        1..1000 => "< 1 s".to_owned(),
-        _ => Vec::from_iter(shown).join(" "),
-    }
-}
-
 /// A duration in its largest unit.
 pub fn duration(ms: u64) -> String {
     const UNITS: [(&str, u64); 4] = [("d", 86_400_000), ("h", 3_600_000), ("min", 60_000), ("s", 1000)];
@@ -173,23 +154,5 @@ mod tests {
     fn values_stay_as_they_are() {
         let shown = listed([&i64::MAX as &dyn Display, &"<b>\"\u{202e}"]).into_string();
         assert_eq!(shown, r"9223372036854775807, &lt;b&gt;&quot;\u{202e}");
-    }
-
-    /// Breaks in production: a group that is almost three hours behind seems to be two hours behind.
-    #[test]
-    fn an_age_has_two_units() {
-        let ages = [0, 999, 59_999, 61_000, 3_600_999, 10_740_000, 90_061_000].map(age);
-        assert_eq!(
-            ages,
-            [
-                "0 s",
-                "< 1 s",
-                "59 s",
-                "1 min 1 s",
-                "1 h",
-                "2 h 59 min",
-                "1 d 1 h"
-            ]
-        );
     }
 }

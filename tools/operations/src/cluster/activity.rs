@@ -3,6 +3,7 @@
 use client::{BrokerActivity, Cluster, Flow};
 use serde_json::{Value, json};
 
+use super::left_out;
 use crate::{Answer, Error, Table, request};
 
 request! {
@@ -19,23 +20,16 @@ impl Activity {
             None if self.history => cluster.activity_with_history().await?,
             None => cluster.activity().await?,
         };
-        let warnings = Vec::from_iter(
-            activity
-                .missing
-                .iter()
-                .map(|(broker, error)| format!("broker {broker} is left out: {error}")),
-        );
+        let warnings = left_out::warnings(&activity.missing);
         Ok(Answer::new(self.json(&activity), activity).warning(warnings))
     }
 
     fn json(&self, activity: &client::Activity) -> Value {
-        let missing = activity.missing.iter();
-        let missing = missing.map(|(broker, error)| json!({"broker": broker, "error": error.to_string()}));
         let mut all = json!({
             "total": flow_json(&activity.recent()),
             "brokers": activity.brokers.iter().map(broker_json).collect::<Value>(),
             "throttled": throttled(activity).to_json(),
-            "missing": missing.collect::<Value>(),
+            "missing": left_out::json(&activity.missing),
         });
         if self.history {
             all["history"] = Flow::history(&activity.brokers).iter().map(flow_json).collect();

@@ -2,7 +2,8 @@
 
 use std::cmp::Reverse;
 
-use client::{Cluster, Lags, ListedGroup, PartitionLag};
+use client::{Cluster, Lags, ListedGroup, PartitionLag, TimeLags};
+use net::lag::Lookup;
 use serde_json::json;
 
 use crate::{Answer, Error, OPERAND, Style, Table, choice, listed, number, request};
@@ -16,11 +17,12 @@ request! {
         by: Option<By> => "by",
         /// `None`: by lag.
         sort: Option<Sort> => "sort",
+        open_logs: bool => "open-logs",
     }
 }
 
 choice! { pub enum By { Group = "group", Topic = "topic", Partition = "partition" } }
-choice! { pub enum Sort { Lag = "lag", Name = "name" } }
+choice! { pub enum Sort { Lag = "lag", Time = "time", Name = "name" } }
 
 pub struct Report {
     pub table: Table,
@@ -29,6 +31,10 @@ pub struct Report {
     unknown_count: usize,
     /// Partitions with records, but without a commit.
     uncommitted_count: usize,
+    /// Partitions with lag whose leader has told no time.
+    unanswered_count: usize,
+    /// Partitions with lag whose leader knows no time, or only a lower bound.
+    untimed_count: usize,
     /// Groups that also read topics which the user may not describe.
     hiding_groups: Vec<String>,
     lacks_coordinator: bool,
@@ -48,16 +54,31 @@ impl Lag {
         } else {
             By::Partition
         });
+        let partitions = lags.groups.iter().flat_map(|group| &group.partitions);
+        let lookup = if self.open_logs {
+            Lookup::AllLogs
+        } else {
+            Lookup::OpenLogs
+        };
+        let times = cluster.time_lags(partitions.clone(), lookup).await;
+        let now_ms = reactor::wall_ms();
+        let age_ms = |partitions: &[PartitionLag]| time_lag_ms(partitions, &times, now_ms);
         let mut rows = rows(&lags, by);
-        if self.sort != Some(Sort::Name) {
-            rows.sort_by_cached_key(|(_, partitions)| Reverse(sum(partitions)));
-        }
-        let table = table(&rows, by);
+        rows.sort_by_cached_key(|(_, partitions)| {
+            Reverse(match self.sort.unwrap_or(Sort::Lag) {
+                Sort::Lag => sum(partitions),
+                Sort::Time => age_ms(partitions),
+                Sort::Name => None,
+            })
+        });
+        let table = table(&rows, by, &age_ms);
         let total = rows
             .iter()
             .filter_map(|(_, partitions)| sum(partitions))
             .fold(0, u64::saturating_add);
-        let partitions = lags.groups.iter().flat_map(|group| &group.partitions);
+        let is_untimed = |partition: &&PartitionLag| {
+            partition.lag.is_some() && times.of(partition).is_partial && !times.is_unanswered(partition)
+        };
         let is_uncommitted =
             |partition: &&PartitionLag| partition.committed.is_none() && partition.lag > Some(0);
         // The lag in one topic lacks nothing of the others.
@@ -69,6 +90,11 @@ impl Lag {
             table,
             total,
             uncommitted_count: partitions.clone().filter(is_uncommitted).count(),
+            unanswered_count: partitions
+                .clone()
+                .filter(|partition| times.is_unanswered(partition))
+                .count(),
+            untimed_count: partitions.clone().filter(is_untimed).count(),
             hiding_groups: hiding.map(|found| found.group.id.clone()).collect(),
             unknown_count: partitions.filter(|partition| partition.lag.is_none()).count(),
             lacks_coordinator: lags.lacks_coordinator,
@@ -76,6 +102,7 @@ impl Lag {
         let json = json!({
             "total_lag": total,
             "complete": report.is_complete(),
+            "time_lag_complete": report.is_complete() && report.unanswered_count + report.untimed_count == 0,
             "uncommitted_partitions": report.uncommitted_count,
             "rows": report.table.to_json(),
         });
@@ -99,6 +126,19 @@ impl Report {
         }
         if unknown > 0 {
             warnings.push(format!("the lag lacks partitions without a leader: {unknown}"));
+        }
+        if self.unanswered_count > 0 {
+            warnings.push(format!(
+                "the time lag lacks partitions whose leader has not told it (Kafka cannot): {}",
+                self.unanswered_count
+            ));
+        }
+        if self.untimed_count > 0 {
+            warnings.push(format!(
+                "the time lag may be too low for partitions whose log is closed (see --open-logs), or whose next record is in object \
+                 storage or has no timestamp: {}",
+                self.untimed_count
+            ));
         }
         if !self.hiding_groups.is_empty() {
             let groups = listed("group", &self.hiding_groups);
@@ -140,13 +180,22 @@ fn sum(partitions: &[PartitionLag]) -> Option<u64> {
         .reduce(u64::saturating_add)
 }
 
-fn table(rows: &[Row<'_>], by: By) -> Table {
-    let columns = match by {
+/// The age of the oldest unread record. `None` if none is known.
+fn time_lag_ms(partitions: &[PartitionLag], times: &TimeLags, now_ms: i64) -> Option<u64> {
+    sum(partitions).and(times.oldest(partitions).age_ms(now_ms))
+}
+
+fn table(rows: &[Row<'_>], by: By, age_ms: &dyn Fn(&[PartitionLag]) -> Option<u64>) -> Table {
+    let mut columns = match by {
         By::Group => vec!["GROUP", "STATE", "TOPICS", "PARTITIONS", "LAG"],
         By::Topic => vec!["GROUP", "STATE", "TOPIC", "PARTITIONS", "LAG"],
         By::Partition => vec!["GROUP", "STATE", "TOPIC", "PARTITION", "OFFSET", "END", "LAG"],
     };
-    let mut table = Table::new(columns).with_unit(&["LAG"], number::grouped);
+    columns.push("TIME LAG");
+    let mut table = Table::new(columns)
+        .with_unit(&["LAG"], number::grouped)
+        .with_unit(&["TIME LAG"], number::age)
+        .with_key("TIME LAG", "time_lag_ms");
     for (group, partitions) in rows {
         let (first, lag) = (partitions.first(), sum(partitions));
         let topic = json!(first.map(|first| &first.topic));
@@ -165,6 +214,7 @@ fn table(rows: &[Row<'_>], by: By) -> Table {
                 json!(first.and_then(|first| first.lag)),
             ]),
         }
+        row.push(json!(age_ms(partitions)));
         table.row(row);
         match lag {
             None => {}

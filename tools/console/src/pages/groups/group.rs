@@ -6,6 +6,7 @@ use std::time::Duration;
 use client::{Explanation, Group, GroupType, LagPoint, Member, PartitionLag, TimeLags};
 use futures_util::future::join3;
 use maud::{Markup, html};
+use net::lag::Lookup;
 use operations::group::{Describe, Selection};
 use operations::number;
 use serde_json::Value;
@@ -74,7 +75,7 @@ async fn content(visit: &Visit, group: &Group) -> Markup {
     let mut lag = Lag::of(&partitions);
     lag.is_partial |= group.hides_members;
     let history = visit.memory.of::<History>();
-    let times = cluster.time_lags(partitions.iter()).await;
+    let times = cluster.time_lags(partitions.iter(), Lookup::AllLogs).await;
     let time = TimeLag::of(&partitions, &times).beside(lag);
     let past = pasts.remove(&group.id).unwrap_or_default();
     history.record(reactor::wall_ms(), [(group.id.as_str(), lag, time)].into_iter());

@@ -8,6 +8,7 @@ use std::rc::Rc;
 use client::{GroupLag, GroupType, LagPoint, PartitionLag};
 use futures_util::future::join;
 use maud::{Markup, Render, html};
+use net::lag::Lookup;
 use operations::number;
 use types::LeanCollect;
 
@@ -45,7 +46,7 @@ impl Question for AllLags {
     async fn ask(visit: &Visit, earlier: Option<Rc<AllLags>>) -> Result<AllLags, Failure> {
         let all = visit.cluster.permitted_lags().await?.groups;
         let partitions = all.iter().flat_map(|found| &found.partitions);
-        let (oldest, pasts) = join(visit.cluster.time_lags(partitions), async {
+        let (oldest, pasts) = join(visit.cluster.time_lags(partitions, Lookup::AllLogs), async {
             match earlier {
                 Some(earlier) => earlier.pasts.clone(),
                 None => Rc::new(pasts(visit, &all).await),

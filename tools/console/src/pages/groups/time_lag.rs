@@ -14,8 +14,7 @@ impl TimeLag {
     pub const UNKNOWN: TimeLag = TimeLag(Oldest::UNKNOWN);
 
     pub fn of(partitions: &[PartitionLag], times: &TimeLags) -> TimeLag {
-        let each = partitions.iter().map(|partition| times.of(partition));
-        TimeLag(each.fold(Oldest::default(), Oldest::and)).beside(Lag::of(partitions))
+        TimeLag(times.oldest(partitions)).beside(Lag::of(partitions))
     }
 
     /// A time is no more complete than the lag in records of the same partitions.

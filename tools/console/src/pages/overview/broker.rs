@@ -28,6 +28,7 @@ pub fn id(visit: &Visit) -> Result<i32, Failure> {
 pub fn tabs(id: i32) -> Vec<(&'static str, Link)> {
     vec![
         ("Activity", link(id)),
+        ("Disks", Link::to("broker-disks").with("id", id)),
         ("Configs", Link::to("broker-configs").with("id", id)),
     ]
 }

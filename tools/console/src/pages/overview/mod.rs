@@ -1,8 +1,10 @@
-//! The section Overview: the front page, and the pages of each broker.
+//! The section Overview: the front page, the clients, and the pages of each broker.
 
 mod broker;
 mod brokers;
+mod clients;
 mod configs;
+mod disks;
 mod front;
 mod survey;
 mod traffic;
@@ -16,5 +18,7 @@ pub const SECTION: Section = Section {
         route!(View "" => front::show),
         route!(View "broker" => broker::show),
         route!(View "broker-configs" => configs::show),
+        route!(View "broker-disks" => disks::show),
+        route!(View "clients" => clients::show),
     ],
 };

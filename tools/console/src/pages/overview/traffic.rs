@@ -6,6 +6,7 @@ use operations::number;
 
 use crate::html;
 use crate::html::chart::{self, Series};
+use crate::link::Link;
 
 pub fn charts(activity: &Activity) -> Markup {
     let (mut flows, recent) = (Flow::history(&activity.brokers), activity.recent());
@@ -43,12 +44,19 @@ pub fn figures(activity: &Activity) -> [(&'static str, Markup); 4] {
         .brokers
         .iter()
         .map(|broker| broker.report.connection_count);
+    let clients = match &activity.brokers[..] {
+        [only] => Link::to("clients").with("broker", only.id),
+        _ => Link::to("clients"),
+    };
     let p99 = flow.produce_p99_us.map(|us| html! { (latency(us)) });
     [
         ("In", html! { (html::bytes_per_second(flow.bytes_in)) }),
         ("Out", html! { (html::bytes_per_second(flow.bytes_out)) }),
         ("Produce p99", p99.unwrap_or_else(html::none)),
-        ("Connections", html! { (number::grouped(connections.sum())) }),
+        (
+            "Connections",
+            html::link(&clients, &number::grouped(connections.sum())),
+        ),
     ]
 }
 

@@ -1,0 +1,69 @@
+//! The uses of one broker's disks, and what frees each.
+
+use http::StatusCode;
+use maud::{Markup, html};
+use net::disk_usage::DiskUsage;
+use operations::cluster::{DISK_USES, LogDirs, stray_freed_by};
+use operations::number;
+
+use super::broker;
+use crate::failure::Failure;
+use crate::html::{self, Tone};
+use crate::reply::{Outcome, Page};
+use crate::visit::Visit;
+
+/// The page is not live, because the broker reads the size of each file for it.
+pub async fn show(visit: &Visit) -> Outcome {
+    let id = broker::id(visit)?;
+    let command = LogDirs {
+        broker: Some(id),
+        partitions: false,
+    };
+    // The command would wait for a broker that is down to come back.
+    let answer = reactor::timeout(3 * visit.cluster.broker_timeout(), visit.run(&command)).await;
+    let answer = answer.map_err(|_| {
+        let message = format!("broker {id} does not answer, and only it knows its disks");
+        Failure::new(StatusCode::SERVICE_UNAVAILABLE, "UNREACHABLE", message)
+    })??;
+    let body = html! {
+        @for warning in &answer.warnings { (html::banner(Tone::Warn, html::name(warning))) }
+        @for (_, usage) in &answer.value.usages { (directory(usage)) }
+    };
+    Ok(Page::new(format!("Broker {id}"), command, answer.json, body)
+        .tabs(broker::tabs(id))
+        .into())
+}
+
+fn directory(usage: &DiskUsage) -> Markup {
+    let row = |name: Markup, bytes: u64, freed_by: &str| {
+        html! { tr {
+            td.text { (name) }
+            td.number { (number::bytes(bytes)) }
+            td { span.gauge { (html::bar(Tone::Plain, bytes, usage.used)) } }
+            td.text { (html::advice(freed_by)) }
+        } }
+    };
+    let present = DISK_USES.iter().filter(|one| (one.bytes)(usage) > 0);
+    html! { section {
+        h2 { (html::name(&usage.path)) }
+        p.muted {
+            (number::bytes(usage.used)) " are used on its file system"
+            @if usage.reserved > 0 { ", and " (number::bytes(usage.reserved)) " are reserved for root" }
+            "."
+        }
+        div.scroll { table aria-label="uses" {
+            thead { tr { th scope="col" { "Use" } th.number scope="col" { "Size" } th scope="col" { "Share" } th scope="col" { "Freed by" } } }
+            tbody {
+                @for one in present { (row(html! { (one.name.to_lowercase()) }, (one.bytes)(usage), one.freed_by)) }
+            }
+            @if !usage.largest_strays.is_empty() {
+                tbody {
+                    tr { th scope="rowgroup" colspan="4" { "The largest strays" } }
+                    @for stray in &usage.largest_strays {
+                        (row(html! { code { (html::name(&stray.name)) } }, stray.bytes, stray_freed_by(stray)))
+                    }
+                }
+            }
+        } }
+    } }
+}
