@@ -13,7 +13,6 @@ mod connections;
 mod consume;
 mod consumer;
 mod disk;
-mod disk_files;
 mod figures;
 mod first_ack;
 mod flags;
@@ -61,7 +60,7 @@ enum Action {
     /// Run a server that receives and acknowledges batches without checking them, to measure the upper limit
     /// for any broker.
     Ceiling(ceiling::Ceiling),
-    /// Measure a disk without a broker: synced writes and appends, reads, small synced writes, writes to many files.
+    /// Measure a disk without a broker, name its file system, and estimate what a broker can write there.
     Disk(disk::Disk),
     /// Measure a large consumer group: the time until it is stable, heartbeats and commits.
     Groups(groups::Groups),

@@ -1,5 +1,9 @@
 //! `ringlog bench disk`: bandwidth and latency of a disk without a broker. A synced broker cannot be faster.
 
+mod file_system;
+mod files;
+mod sizing;
+
 use std::cell::{Cell, RefCell};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -14,11 +18,13 @@ use futures_util::future::try_join_all;
 use reactor::{AlignedBuf, DirectFile, File, OpenMode};
 use serde_json::json;
 
-use super::disk_files::{self, Files};
-use super::figures::Figures;
-use super::payload::Text;
-use super::tally::Tally;
-use super::usage::own_seconds;
+use crate::figures::Figures;
+use crate::payload::Text;
+use crate::tally::Tally;
+use crate::usage::own_seconds;
+use file_system::FileSystem;
+use files::Files;
+use sizing::Sizing;
 
 /// Large enough that the timed writes rarely return to the same block within a second.
 pub const FILE_BYTES: u64 = 512 << 20;
@@ -84,10 +90,13 @@ struct Report {
     /// Processor time of this process for all small writes, and for all appends.
     small_writes_cpu_s: f64,
     appends_cpu_s: f64,
-    files: disk_files::Report,
+    files: files::Report,
     /// Figures for cold reads of existing files.
     cold_reads: Option<Figures>,
     is_direct: bool,
+    file_system: Option<FileSystem>,
+    /// `None` if the file system cannot be durable.
+    sizing: Option<Sizing>,
 }
 
 impl Disk {
@@ -97,10 +106,14 @@ impl Disk {
             source,
         })?;
         output::emit(self.json, || report.to_json(), || report.to_text());
+        if let Some(warning) = report.file_system.and_then(|found| found.warning()) {
+            output::warn(&warning);
+        }
         Ok(())
     }
 
     async fn measure(&self) -> io::Result<Report> {
+        let space = reactor::disk::space(&self.dir)?;
         let file = unnamed_file(&self.dir)?;
         let mut text = vec![0; WRITES.bytes];
         Text::new().fill(&mut text);
@@ -122,6 +135,23 @@ impl Disk {
         let is_direct = file.is_direct();
         drop(file);
         let (appends, appends_cpu_s) = with_cpu_seconds(self.append(&text)).await?;
+        let cold_reads = match self.read_files.is_empty() {
+            true => None,
+            false => Some(read_once(&self.read_files).await?),
+        };
+        let each = Duration::from_secs_f64(self.seconds);
+        let files = self.files.measure(&self.dir, each).await?;
+        let file_system = FileSystem::of(&self.dir);
+        let may_be_durable = file_system
+            .as_ref()
+            .is_none_or(|found| found.volatility.is_none());
+        let sizing = may_be_durable.then_some(Sizing {
+            partitions: self.files.files,
+            batch_bytes: self.files.write_bytes,
+            growing_mb_per_s: files.growing_mb_per_s(),
+            small_write_us: small_writes.p50_us,
+            space,
+        });
         Ok(Report {
             writes,
             reads,
@@ -129,15 +159,11 @@ impl Disk {
             appends,
             small_writes_cpu_s,
             appends_cpu_s,
-            cold_reads: match self.read_files.is_empty() {
-                true => None,
-                false => Some(read_once(&self.read_files).await?),
-            },
-            files: self
-                .files
-                .measure(&self.dir, Duration::from_secs_f64(self.seconds))
-                .await?,
+            cold_reads,
+            files,
             is_direct,
+            file_system,
+            sizing,
         })
     }
 
@@ -280,6 +306,8 @@ impl Report {
             "append_cpu_s_per_gb": self.append_cpu_s_per_gb(),
             "cold_read_mb_per_s": self.cold_reads.as_ref().map(|reads| reads.mb_per_s),
             "direct": self.is_direct,
+            "file_system": self.file_system.as_ref().map(FileSystem::to_json),
+            "sizing": self.sizing.as_ref().map(Sizing::to_json),
         });
         self.files.add_to(&mut json);
         json
@@ -294,8 +322,16 @@ impl Report {
         let files = self.cold_reads.as_ref().map_or(String::new(), |reads| {
             format!(", reads of the files {:.0} MB/s", reads.mb_per_s)
         });
+        let file_system = self
+            .file_system
+            .as_ref()
+            .map_or("unknown".to_owned(), FileSystem::to_text);
+        let sizing = self
+            .sizing
+            .as_ref()
+            .map_or(String::new(), |sizing| format!("\n{}", sizing.to_text()));
         format!(
-            "synced writes {:.0} MB/s, synced appends {:.0} MB/s, reads {:.0} MB/s{files}\nsynced write of 4 KiB: p50 {}  p99 {}\nprocessor: {:.2} s per GB of appends, {:.0} us per write of 4 KiB\n{}{cached}",
+            "synced writes {:.0} MB/s, synced appends {:.0} MB/s, reads {:.0} MB/s{files}\nsynced write of 4 KiB: p50 {}  p99 {}\nprocessor: {:.2} s per GB of appends, {:.0} us per write of 4 KiB\n{}\nfile system: {file_system}{cached}{sizing}",
             self.writes.mb_per_s,
             self.appends.mb_per_s,
             self.reads.mb_per_s,

@@ -12,10 +12,10 @@ use futures_util::future::try_join_all;
 use reactor::{BLOCK_BYTES, DirectFile, File};
 use serde_json::{Value, json};
 
-use super::disk::{FILE_BYTES, aligned, growing_file, with_cpu_seconds};
-use super::figures::Figures;
-use super::payload::Text;
-use super::tally::Tally;
+use super::{FILE_BYTES, aligned, growing_file, with_cpu_seconds};
+use crate::figures::Figures;
+use crate::payload::Text;
+use crate::tally::Tally;
 
 /// The untimed writes that give every block its first content.
 const FILL_BYTES: usize = 1 << 20;
@@ -140,6 +140,10 @@ impl Files {
 }
 
 impl Report {
+    pub fn growing_mb_per_s(&self) -> f64 {
+        self.growing.0.mb_per_s
+    }
+
     /// Each measurement with its name in JSON keys, and its name in the text.
     fn parts(&self) -> [(&str, &str, &Measured); 3] {
         [
