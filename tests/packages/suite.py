@@ -52,6 +52,7 @@ def run(t):
             command(["tar", "-xzf", tarball, "-C", local, "--strip-components=1"])
             assert command([local / "bin/ringlog", "--version"]) == command([RINGLOG, "--version"])
             assert (local / "share/man/man1/ringlog.1.gz").exists() and (local / "share/doc/ringlog/deploy/ringlog.service").exists()
+            command([local / "bin/ringlog", "bench", "run", local / "share/doc/ringlog/benches/workloads/steady.yaml", "--dry-run"])
             licenses = (local / "share/doc/ringlog/third-party.txt").read_text()
             assert "\nrustls " in licenses and "Permission is hereby granted" in licenses and "\ncriterion " not in licenses
 

@@ -17,6 +17,8 @@ const COMPLETIONS: [(&str, &str); 3] = [
 ];
 
 pub const DOCUMENTS: &str = "share/doc/ringlog";
+/// The example workloads have the same place among the documents as in the sources, so that the manual's links find them.
+pub const WORKLOADS: &str = "benches/workloads";
 
 pub struct Contents {
     /// `bin/` and `share/`, as they lie below `/usr`.
@@ -63,6 +65,7 @@ impl Contents {
             "SECURITY.md",
             "docs",
             "deploy",
+            WORKLOADS,
         ] {
             tree.copy(&shell::root().join(name), format!("{DOCUMENTS}/{name}"))?;
         }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use super::contents::{Contents, DOCUMENTS};
+use super::contents::{Contents, DOCUMENTS, WORKLOADS};
 use super::deployed;
 use super::sysroot::Sysroot;
 use super::tree::{self, EXECUTABLE, PLAIN, Tree};
@@ -107,7 +107,8 @@ fn kerberos_library_of(cpu: &str) -> PathBuf {
 }
 
 fn add_files(contents: &Contents, files: &Tree) -> Done {
-    for name in ["bin/ringlog", &format!("{DOCUMENTS}/third-party.txt")] {
+    let [licenses, workloads] = ["third-party.txt", WORKLOADS].map(|name| format!("{DOCUMENTS}/{name}"));
+    for name in ["bin/ringlog", &licenses, &workloads] {
         files.copy(&contents.path(name), format!("usr/{name}"))?;
     }
     files.copy(&shell::root().join("LICENSE"), format!("usr/{DOCUMENTS}/LICENSE"))?;
