@@ -43,7 +43,8 @@ pub struct TokenIssuer {
     pub scope: Option<String>,
 }
 
-fn parse(content: &[u8]) -> Result<Overrides, PropertiesError> {
+/// All properties of a client's file, as they are written.
+pub fn all_client_properties(content: &[u8]) -> Result<Overrides, PropertiesError> {
     let (of_java, mut all) = librdkafka::split(&decode_text(content)?);
     let entries = properties::parse(of_java.as_bytes())?.into_iter();
     all.extend(entries.map(|entry| (entry.name, entry.value)));
@@ -52,7 +53,7 @@ fn parse(content: &[u8]) -> Result<Overrides, PropertiesError> {
 
 /// Whether a client's file itself has a password or a key. A reference of a config provider is none.
 pub fn has_client_secret(content: &[u8]) -> bool {
-    let all = parse(content).unwrap_or_default();
+    let all = all_client_properties(content).unwrap_or_default();
     let has_providers = all.contains_key("config.providers");
     all.iter().any(|(name, value)| {
         let last = name.rsplit('.').next();
@@ -64,18 +65,22 @@ pub fn has_client_secret(content: &[u8]) -> bool {
 /// Reads the properties of a client's file that concern its cluster and its security, and resolves the references of config
 /// providers in them. The file may have librdkafka's names.
 pub fn client_properties(content: &[u8], environment: &Environment) -> Result<Overrides, SettingsError> {
-    let all = parse(content)?;
+    let all = all_client_properties(content)?;
     let mut values = Overrides::new();
     for (name, value) in &all {
-        if matches!(
-            name.split('.').next(),
-            Some("security" | "ssl" | "sasl" | "ringlog" | "bootstrap" | "metadata")
-        ) {
+        if is_connection_property(name) {
             values.insert(name.clone(), Providers(&all).resolve(name, value, environment)?);
         }
     }
     librdkafka::translate(&mut values, environment)?;
     Ok(values)
+}
+
+/// Whether [`client_properties`] returns a property of this name.
+pub fn is_connection_property(name: &str) -> bool {
+    let first = name.split('.').next();
+    matches!(first, Some("security" | "ssl" | "sasl" | "ringlog" | "bootstrap"))
+        || name == "metadata.broker.list"
 }
 
 /// The credentials in a client's properties. `None`: the client does not authenticate.

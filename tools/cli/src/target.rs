@@ -1,6 +1,6 @@
 //! Flags that all client commands share: the cluster, the timeout and the output format.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
@@ -71,12 +71,36 @@ impl Target {
         Ok(self.config_and_file()?.0)
     }
 
+    /// Like [`Target::config`]. Also returns the text of the file, for a command that takes further properties from it.
+    pub fn config_and_text(&self) -> Result<(ClientConfig, String), CliError> {
+        let (config, file) = self.config_and_file()?;
+        Ok((config, file.into_text()))
+    }
+
+    /// Whether a flag names a file of properties.
+    pub fn names_file(&self) -> bool {
+        self.command_config.is_some() || self.profile.is_some()
+    }
+
+    /// Like [`Target::config`], as if `--command-config` named `path`, and that file had this text.
+    pub fn config_of_text(&self, path: &Path, text: &str) -> Result<ClientConfig, CliError> {
+        let target = Target {
+            command_config: Some(path.to_owned()),
+            ..self.clone()
+        };
+        Ok(target.config_of(ProfileFile::parse(path, text.as_bytes())?)?.0)
+    }
+
     /// The file is read only once, because it may be a pipe.
     pub(crate) fn config_and_file(&self) -> Result<(ClientConfig, ProfileFile), CliError> {
         let file = match &self.command_config {
             Some(path) => ProfileFile::of_command_config(path)?,
             None => self.profile()?.unwrap_or_default(),
         };
+        self.config_of(file)
+    }
+
+    fn config_of(&self, file: ProfileFile) -> Result<(ClientConfig, ProfileFile), CliError> {
         let addresses = self.addresses(file.bootstrap(), self.variable("RINGLOG_BOOTSTRAP"))?;
         let file = file.for_addresses(&addresses)?;
         let timeout = Duration::from_millis(self.timeout_ms);

@@ -104,6 +104,11 @@ impl ProfileFile {
         Ok(Security::of(&self.path, &self.values)?)
     }
 
+    /// The whole file, with its passwords.
+    pub fn into_text(self) -> String {
+        self.text
+    }
+
     /// librdkafka's property, in kcat's syntax. The last line with it counts.
     pub fn partitioner(&self) -> Result<Option<Partitioner>, CliError> {
         let mut pairs = self.text.lines().filter_map(|line| line.split_once('='));
