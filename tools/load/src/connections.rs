@@ -14,7 +14,9 @@ use serde_json::json;
 use super::figures::Figures;
 use super::flags::parse_seconds;
 use super::progress::{Intervals, Progress, Shown};
+use super::properties::client_config;
 use super::run::Run;
+use super::setup::connected;
 use super::usage::Usage;
 
 const CONNECTIONS_DEFAULT: u64 = 2000;
@@ -40,7 +42,8 @@ pub struct Connections {
 
 impl Connections {
     pub fn run(self) -> Result<(), CliError> {
-        self.target.run(async |cluster| self.measure(&cluster).await)
+        let config = client_config(&self.target, |_| Ok(()))?;
+        connected(config, async |cluster| self.measure(&cluster).await)
     }
 
     async fn measure(&self, cluster: &Cluster) -> Result<(), CliError> {

@@ -14,7 +14,9 @@ use crate::consumer::{Brought, Consumer, Place, Reader};
 use crate::flags::{self, Common, FetchLimits};
 use crate::leaders::Leaders;
 use crate::progress::Shown;
+use crate::properties::client_config;
 use crate::run::Run;
+use crate::setup::connected;
 
 #[derive(Debug, Args)]
 pub struct Consume {
@@ -51,10 +53,9 @@ struct Fetches {
 }
 
 impl Consume {
-    pub fn run(self) -> Result<(), CliError> {
-        self.common
-            .target
-            .run(async |cluster| self.measure(&cluster).await)
+    pub fn run(mut self) -> Result<(), CliError> {
+        let config = client_config(&self.common.target, |properties| self.limits.fill(properties))?;
+        connected(config, async |cluster| self.measure(&cluster).await)
     }
 
     async fn measure(&self, cluster: &Cluster) -> Result<(), CliError> {
@@ -83,9 +84,10 @@ impl Consume {
         let run = Run::new(cluster.timeout(), 0);
         let leaders = Leaders::new(Leaders::finder(cluster), topic.clone());
         let consumers = connect(cluster, &run, &leaders, &shares, begin, &self.limits).await?;
+        let described = common.to_json(cluster, &topic).await;
         let settings = flags::merged([
             flags::settings("consume", cluster.bootstrap(), "fetch to answer"),
-            common.to_json(&topic),
+            described,
             self.limits.to_json(),
             json!({"from": format!("{:?}", self.from).to_lowercase(), "again": again}),
         ]);

@@ -25,10 +25,15 @@ pub struct Figures {
     pub p95_us: f64,
     pub p99_us: f64,
     pub p999_us: f64,
+    pub p9999_us: f64,
     pub max_us: f64,
     pub errors: u64,
     /// Records that were due but not sent, because the broker was too far behind.
     pub unsent: u64,
+    /// Further arrivals of records that had arrived before. No other figure includes them.
+    pub duplicates: u64,
+    /// The start and the end of each stall, since the start of the run.
+    pub stalls_s: Vec<[f64; 2]>,
     pub first_error: Option<String>,
     pub usage: Option<Usage>,
     pub series: Vec<Point>,
@@ -46,6 +51,8 @@ pub struct Point {
     pub p50_us: Option<f64>,
     pub p99_us: Option<f64>,
     pub max_us: Option<f64>,
+    /// For consumers: the acknowledged records that they had not reached at the end.
+    pub backlog: Option<u64>,
 }
 
 impl Point {
@@ -70,6 +77,7 @@ impl Point {
             "p50_us": self.p50_us,
             "p99_us": self.p99_us,
             "max_us": self.max_us,
+            "backlog": self.backlog,
         })
     }
 }
@@ -88,9 +96,12 @@ impl Figures {
             "p95_us": self.p95_us,
             "p99_us": self.p99_us,
             "p999_us": self.p999_us,
+            "p9999_us": self.p9999_us,
             "max_us": self.max_us,
             "errors": self.errors,
             "unsent": self.unsent,
+            "duplicates": self.duplicates,
+            "stalls_s": self.stalls_s,
             "usage": self.usage.as_ref().map(Usage::to_json),
             "series": self.series.iter().copied().map(Point::to_json).collect::<Vec<_>>(),
             "histogram": self.histogram(),
@@ -120,12 +131,14 @@ impl Figures {
 
     /// `latency` names the start and the end of what was timed.
     pub fn to_text(&self, latency: &str) -> String {
-        let unsent = match self.unsent {
+        let counts = [(self.unsent, "given up unsent"), (self.duplicates, "duplicates")];
+        let others = counts.map(|(count, what)| match count {
             0 => String::new(),
-            unsent => format!(", {} given up unsent", number::grouped(unsent)),
-        };
+            count => format!(", {} {what}", number::grouped(count)),
+        });
+        let others = others.concat();
         format!(
-            "{} records, {} in {:.2} s: {:.1} MB/s, {} records/s, {} errors{unsent}\n{}",
+            "{} records, {} in {:.2} s: {:.1} MB/s, {} records/s, {} errors{others}\n{}",
             number::grouped(self.records),
             number::bytes(self.bytes),
             self.seconds,
@@ -155,11 +168,14 @@ impl Figures {
             self.p95_us,
             self.p99_us,
             self.p999_us,
+            self.p9999_us,
             self.max_us,
         ];
-        let [p50, p90, p95, p99, p999, max] = us.map(number::micros);
+        let [p50, p90, p95, p99, p999, p9999, max] = us.map(number::micros);
         let usage = self.usage.as_ref();
         let usage = usage.map_or(String::new(), |usage| format!("\n{}", usage.to_text()));
-        format!("{latency}: p50 {p50}  p90 {p90}  p95 {p95}  p99 {p99}  p99.9 {p999}  max {max}{usage}")
+        format!(
+            "{latency}: p50 {p50}  p90 {p90}  p95 {p95}  p99 {p99}  p99.9 {p999}  p99.99 {p9999}  max {max}{usage}"
+        )
     }
 }

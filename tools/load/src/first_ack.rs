@@ -16,7 +16,7 @@ use serde_json::json;
 use types::ErrorCode;
 
 use super::leaders::{Connection, LinkError};
-use super::payload::Payload;
+use super::payload::{Origin, Payload};
 use super::producer::Due;
 use super::producer::wire::{self, Frames, read_answer};
 
@@ -82,7 +82,7 @@ impl FirstAck {
         let deadline = begun + Duration::from_millis(self.target.timeout_ms);
         let config = ClientConfig {
             retry_timeout: Duration::ZERO, // the client's pauses between tries would be part of the result
-            ..self.target.config()?
+            ..crate::properties::client_config(&self.target, |_| Ok(()))?
         };
         let cluster = retry_until(deadline, async || Ok(Cluster::connect(config.clone()).await?)).await?;
         let connected = reactor::now();
@@ -141,7 +141,11 @@ async fn produce(cluster: &Cluster, topic: &Topic, load: &Payload) -> Result<(),
         return Err(CliError::Usage(format!("topic {} has no partitions", topic.name)));
     };
     let connection = Connection::open::<ProduceRequest>(cluster, last.leader, wire::VERSIONS.1).await?;
-    let batch = load.batch(&[Due::unkeyed(reactor::now(), 1)], None, reactor::wall_ms())?;
+    let batch = load.batch(
+        &[Due::unkeyed(reactor::now(), 1)],
+        Origin::default(),
+        reactor::wall_ms(),
+    )?;
     let mut frames = Frames::new(connection.version, &topic.name, Acks::All);
     frames.write(0, vec![(last.index, batch)]);
     let error = ask(&connection, frames.take())

@@ -2,20 +2,23 @@
 
 use std::time::Duration;
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 use cli::arguments::{AcksArg, parse_codec, parse_pair};
 use cli::target::Target;
 use cli::{CliError, output};
-use client::{Acks, FetchConfig, Topic};
+use client::{Acks, Cluster, FetchConfig, Topic};
 use engine::batch::Codec;
 use serde_json::{Value, json};
 
+use crate::environment::Environment;
 use crate::figures::Figures;
 use crate::progress::{Intervals, Progress, Shown};
+use crate::properties::{Properties, number};
 use crate::run::Run;
 
 /// The default of Kafka's producers (`max.in.flight.requests.per.connection`).
 pub const IN_FLIGHT_OF_KAFKA: u32 = 5;
+pub const IN_FLIGHT_MAX: u32 = 100_000;
 /// With a rate, the broker must be the bottleneck, not this limit.
 const IN_FLIGHT_AT_RATE: u32 = 100;
 /// Ten times the default of `socket.request.max.bytes`.
@@ -38,6 +41,11 @@ pub fn parse_interval(text: &str) -> Result<Duration, String> {
 fn parse_rate(text: &str) -> Result<f64, String> {
     let rate = text.parse::<f64>().ok().filter(|rate| *rate <= RATE_MAX);
     rate.ok_or_else(|| "expected 0 to 1000000000".to_owned())
+}
+
+pub fn fill_in_flight(flag: &mut Option<u32>, properties: &mut Properties) -> Result<(), CliError> {
+    let name = "max.in.flight.requests.per.connection";
+    properties.fill(flag, name, number::<_, 1, IN_FLIGHT_MAX>)
 }
 
 /// The flags of a load on one topic.
@@ -72,7 +80,7 @@ pub struct Common {
     pub intervals: Intervals,
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct Creation {
     /// Number of replicas of a new topic. -1: the broker's default.replication.factor.
     #[arg(long, value_name = "N", default_value_t = -1)]
@@ -122,7 +130,12 @@ impl Common {
         Progress::start(&self.intervals, self.target.json, shown, records)
     }
 
-    pub fn to_json(&self, topic: &Topic) -> Value {
+    /// Only JSON has the brokers' configs, so only JSON costs them these requests. Call it before [`settings`], which notes the time.
+    pub async fn to_json(&self, cluster: &Cluster, topic: &Topic) -> Value {
+        let environment = match self.target.json {
+            true => Environment::ask(cluster, topic).await.to_json(),
+            false => Value::Null,
+        };
         let own = json!({
             "topic": topic.name,
             "connections": self.connections,
@@ -130,7 +143,7 @@ impl Common {
             "seconds": self.seconds.filter(|seconds| *seconds < Duration::MAX).map(|seconds| seconds.as_secs_f64()),
             "warmup_s": self.warmup.as_secs_f64(),
         });
-        merged([own, self.creation.to_json(topic)])
+        merged([own, self.creation.to_json(topic), environment])
     }
 
     /// Prints the result, also of a run that has failed.
@@ -145,7 +158,8 @@ impl Common {
         let to_json = || {
             merged([
                 figures.to_json(),
-                json!({"settings": settings, "failure": run.failure(figures)}),
+                json!({"settings": settings}),
+                run.to_json(figures),
             ])
         };
         output::emit(self.target.json, to_json, || figures.to_text(&latency));
@@ -163,7 +177,7 @@ pub struct Shape {
     #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..))]
     pub batch_records: u32,
     /// Maximum number of unacknowledged requests per connection [default: 5, or 100 with --rate].
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(IN_FLIGHT_MAX)))]
     pub in_flight: Option<u32>,
     #[command(flatten)]
     pub delivery: Delivery,
@@ -173,6 +187,11 @@ pub struct Shape {
 }
 
 impl Shape {
+    pub fn fill(&mut self, properties: &mut Properties) -> Result<(), CliError> {
+        fill_in_flight(&mut self.in_flight, properties)?;
+        self.delivery.fill(properties)
+    }
+
     pub fn in_flight_max(&self) -> usize {
         let default = if self.rate > 0.0 {
             IN_FLIGHT_AT_RATE
@@ -204,58 +223,94 @@ impl Shape {
     }
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct Delivery {
-    /// Wait for the acknowledgement of 0 (no broker), 1 (the leader) or all in-sync replicas.
-    #[arg(long, value_enum, allow_hyphen_values = true, default_value = "all")]
-    pub acks: AcksArg,
-    /// none, gzip, snappy, lz4 or zstd.
-    #[arg(long, value_name = "CODEC", default_value = "none", value_parser = parse_codec)]
-    pub compression: Codec,
+    /// Wait for the acknowledgement of 0 (no broker), 1 (the leader) or all in-sync replicas [default: the property acks, or all].
+    #[arg(long, value_enum, allow_hyphen_values = true)]
+    acks: Option<AcksArg>,
+    /// none, gzip, snappy, lz4 or zstd [default: compression.type, or none].
+    #[arg(long, value_name = "CODEC", value_parser = parse_codec)]
+    compression: Option<Codec>,
 }
 
 impl Delivery {
-    pub fn to_json(&self) -> Value {
-        let acks = match self.acks.into() {
+    pub fn fill(&mut self, properties: &mut Properties) -> Result<(), CliError> {
+        properties.fill(&mut self.acks, "acks", |text| {
+            AcksArg::from_str(text, true).map_err(|_| "expected 0, 1 or all".to_owned())
+        })?;
+        properties.fill(&mut self.compression, "compression.type", parse_codec)
+    }
+
+    pub fn acks(&self) -> Acks {
+        self.acks.map_or(Acks::All, Acks::from)
+    }
+
+    pub fn acks_name(&self) -> String {
+        match self.acks() {
             Acks::All => "all".to_owned(),
             acks => acks.code().to_string(),
-        };
-        json!({"acks": acks, "compression": self.compression.name()})
+        }
+    }
+
+    pub fn codec(&self) -> Codec {
+        self.compression.unwrap_or(Codec::None)
+    }
+
+    pub fn to_json(&self) -> Value {
+        json!({"acks": self.acks_name(), "compression": self.codec().name()})
     }
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct FetchLimits {
-    /// Maximum bytes of a fetch response.
-    #[arg(long, value_name = "BYTES", default_value_t = 50 << 20)]
-    fetch_max_bytes: i32,
-    /// Maximum bytes of one partition in a fetch response.
-    #[arg(long, value_name = "BYTES", default_value_t = 1 << 20)]
-    partition_max_bytes: i32,
-    /// Minimum bytes of a fetch response, unless --fetch-max-wait-ms is over.
-    #[arg(long, value_name = "BYTES", default_value_t = 1)]
-    fetch_min_bytes: i32,
-    /// How long the broker may wait for --fetch-min-bytes.
-    #[arg(long, value_name = "MS", default_value_t = 500)]
-    fetch_max_wait_ms: u32,
+    /// Maximum bytes of a fetch response [default: fetch.max.bytes, or 52428800].
+    #[arg(long, value_name = "BYTES")]
+    fetch_max_bytes: Option<i32>,
+    /// Maximum bytes of one partition in a fetch response [default: max.partition.fetch.bytes, or 1048576].
+    #[arg(long, value_name = "BYTES")]
+    partition_max_bytes: Option<i32>,
+    /// Minimum bytes of a fetch response, unless --fetch-max-wait-ms is over [default: fetch.min.bytes, or 1].
+    #[arg(long, value_name = "BYTES")]
+    fetch_min_bytes: Option<i32>,
+    /// How long the broker may wait for --fetch-min-bytes [default: fetch.max.wait.ms, or 500].
+    #[arg(long, value_name = "MS")]
+    fetch_max_wait_ms: Option<u32>,
 }
 
 impl FetchLimits {
+    pub fn fill(&mut self, properties: &mut Properties) -> Result<(), CliError> {
+        const MOST: u32 = i32::MAX as u32;
+        for (flag, name) in [
+            (&mut self.fetch_max_bytes, "fetch.max.bytes"),
+            (&mut self.partition_max_bytes, "max.partition.fetch.bytes"),
+            (&mut self.fetch_min_bytes, "fetch.min.bytes"),
+        ] {
+            properties.fill(flag, name, number::<_, 0, MOST>)?;
+        }
+        properties.fill(
+            &mut self.fetch_max_wait_ms,
+            "fetch.max.wait.ms",
+            number::<_, 0, MOST>,
+        )
+    }
+
+    /// The defaults are those of Kafka's Java client.
     pub fn config(&self) -> FetchConfig {
         FetchConfig {
-            max_wait: Duration::from_millis(self.fetch_max_wait_ms.into()),
-            min_bytes: self.fetch_min_bytes,
-            max_bytes: self.fetch_max_bytes,
-            partition_max_bytes: self.partition_max_bytes,
+            max_wait: Duration::from_millis(self.fetch_max_wait_ms.unwrap_or(500).into()),
+            min_bytes: self.fetch_min_bytes.unwrap_or(1),
+            max_bytes: self.fetch_max_bytes.unwrap_or(50 << 20),
+            partition_max_bytes: self.partition_max_bytes.unwrap_or(1 << 20),
         }
     }
 
     pub fn to_json(&self) -> Value {
+        let config = self.config();
         json!({
-            "fetch_max_bytes": self.fetch_max_bytes,
-            "partition_max_bytes": self.partition_max_bytes,
-            "fetch_min_bytes": self.fetch_min_bytes,
-            "fetch_max_wait_ms": self.fetch_max_wait_ms,
+            "fetch_max_bytes": config.max_bytes,
+            "partition_max_bytes": config.partition_max_bytes,
+            "fetch_min_bytes": config.min_bytes,
+            "fetch_max_wait_ms": config.max_wait.as_millis() as u64,
         })
     }
 }

@@ -32,7 +32,9 @@ use types::ErrorCode;
 use super::figures::Figures;
 use super::flags::parse_seconds;
 use super::progress::{Intervals, Progress, Shown};
+use super::properties::client_config;
 use super::run::Run;
+use super::setup::connected;
 use super::usage::Watch;
 
 /// Kafka's default for consumers.
@@ -92,7 +94,8 @@ struct Group {
 
 impl Groups {
     pub fn run(self) -> Result<(), CliError> {
-        self.target.run(async |cluster| self.measure(&cluster).await)
+        let config = client_config(&self.target, |_| Ok(()))?;
+        connected(config, async |cluster| self.measure(&cluster).await)
     }
 
     async fn measure(&self, cluster: &Cluster) -> Result<(), CliError> {

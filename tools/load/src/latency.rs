@@ -11,10 +11,13 @@ use serde_json::json;
 use crate::consumer::Arrivals;
 use crate::flags::{self, Common, FetchLimits, IN_FLIGHT_OF_KAFKA, Shape};
 use crate::leaders::Leaders;
-use crate::payload::{Payload, STAMP_BYTES};
+use crate::payload::Payload;
 use crate::produce::{self, Sending};
 use crate::progress::Shown;
+use crate::properties::client_config;
 use crate::run::Run;
+use crate::setup::connected;
+use crate::stamp::STAMP_BYTES;
 
 /// Records per second if no rate is given. Without a rate, the end-to-end latency would only measure the queue.
 const RATE_DEFAULT: f64 = 1000.0;
@@ -37,6 +40,10 @@ pub struct Latency {
 
 impl Latency {
     pub fn run(mut self) -> Result<(), CliError> {
+        let config = client_config(&self.common.target, |properties| {
+            self.shape.fill(properties)?;
+            self.limits.fill(properties)
+        })?;
         if self.shape.rate <= 0.0 {
             self.shape.rate = RATE_DEFAULT;
         }
@@ -48,9 +55,7 @@ impl Latency {
             self.common.seconds.get_or_insert(Duration::from_secs(10));
         }
         self.shape.record_bytes = self.shape.record_bytes.max(STAMP_BYTES);
-        self.common
-            .target
-            .run(async |cluster| self.measure(&cluster).await)
+        connected(config, async |cluster| self.measure(&cluster).await)
     }
 
     async fn measure(&self, cluster: &Cluster) -> Result<(), CliError> {
@@ -64,9 +69,9 @@ impl Latency {
         let shares = common.shares(&topic, false);
         let consumers =
             crate::consume::connect(cluster, &run, &leaders, &shares, &ends, &self.limits).await?;
-        let payload = Payload::of_text(batch_records, shape.record_bytes, shape.delivery.compression);
+        let payload = Payload::of_text(batch_records, shape.record_bytes, shape.delivery.codec());
         let sending = Sending {
-            payload: payload.stamped(run.id),
+            payload: payload.stamped(run.stamps),
             burst_records: shape.batch_records.into(),
             batch_records,
             request_batches: 1,
@@ -74,16 +79,20 @@ impl Latency {
         let producers = sending
             .connect(cluster, (common, shape), (&topic, &leaders), &run)
             .await?;
+        let described = common.to_json(cluster, &topic).await;
         let settings = flags::merged([
             flags::settings("latency", cluster.bootstrap(), "send to arrival"),
-            common.to_json(&topic),
+            described,
             shape.to_json(),
             self.limits.to_json(),
             json!({"coalesce": self.coalesce}),
         ]);
         let progress = common.progress(Shown::Arrivals, common.records)?;
         produce::begin(&producers, (common, shape), START_DELAY);
-        let arrivals = Arrivals(run.clone());
+        let arrivals = Arrivals {
+            run: run.clone(),
+            subscription: 0,
+        };
         let reading = consumers.into_iter().map(|consumer| {
             let arrivals = arrivals.clone();
             reactor::spawn(async move { consumer.read(&arrivals).await })
@@ -91,7 +100,7 @@ impl Latency {
         let reading: Vec<_> = reading.collect();
         let work = async {
             producers.produce().await;
-            arrivals.finish(&producers.config.schedule).await;
+            Arrivals::finish(&run, &producers.config.schedule).await;
         };
         run.supervise(&progress, common.watch_pid, work).await;
         reading.iter().for_each(Task::abort);

@@ -6,27 +6,34 @@
 //!
 //! `schedule` says when records are due, and `payload` builds their batches. `producer` and `consumer` write and read frames
 //! themselves, because the general client would need more CPU time than the broker. `run` has the course of a run, `tally` counts,
-//! and `usage` measures CPU times. The other modules are commands.
+//! `ledger` matches each `stamp` that arrives with its acknowledgement, and `usage` measures CPU times. `properties` applies the files of
+//! clients, and `environment` and `limits` say what a result has measured. The other modules are commands.
 
 mod ceiling;
 mod connections;
 mod consume;
 mod consumer;
 mod disk;
+mod environment;
 mod figures;
 mod first_ack;
 mod flags;
 mod groups;
+mod input;
 mod latency;
 mod leaders;
+mod ledger;
+mod limits;
 mod payload;
 mod produce;
 mod producer;
 mod progress;
+mod properties;
 mod report;
 mod run;
 mod schedule;
 mod setup;
+mod stamp;
 mod tally;
 mod transactions;
 mod usage;

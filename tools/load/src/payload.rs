@@ -1,11 +1,4 @@
 //! The content of the batches.
-//!
-//! If consumers time the records, each value begins with a stamp:
-//!
-//! ```text
-//! value  0  run id     u64   records of other runs are left out
-//!        8  due time   u64   ns of the reactor's clock, which producers and consumers share
-//! ```
 
 use std::cell::{Cell, RefCell};
 
@@ -13,17 +6,17 @@ use bytes::Bytes;
 use client::Numbering;
 use engine::batch::{BatchBuilder, BuildError, CRC_START, Codec, HEADER_BYTES, crc};
 use reactor::{Chance, Instant};
-use types::{Offset, Timestamp};
+use types::{Offset, Sequence, Timestamp};
 
 use crate::producer::Due;
+use crate::stamp::{STAMP_BYTES, Stamp, Stamps};
 
-pub const STAMP_BYTES: usize = 16;
 /// Batches or values that are sent in turn, so that neither side always compresses the same bytes.
 const VARIANTS: usize = 16;
 /// Fewer variants are made if they would need more memory.
 const VARIANTS_BYTES: usize = 64 << 20;
 /// The lengths, deltas and attributes of a record of usual size.
-pub(crate) const RECORD_OVERHEAD_BYTES: usize = 9;
+const RECORD_OVERHEAD_BYTES: usize = 9;
 const CRC_AT: usize = 17;
 /// The base timestamp and the maximum timestamp.
 const TIMESTAMPS_AT: [usize; 2] = [27, 35];
@@ -40,12 +33,21 @@ impl Encoded {
     }
 }
 
+/// The place of a batch among the records of the run.
+#[derive(Debug, Default, Clone, Copy)]
+pub struct Origin {
+    pub stream: usize,
+    /// The number of earlier records in the stream.
+    pub first: u64,
+    /// The producer id and epoch, if the producer is idempotent.
+    pub numbering: Option<Numbering>,
+}
+
 pub struct Payload {
     values: RefCell<Vec<Vec<u8>>>,
     keys: Vec<Vec<u8>>,
     codec: Codec,
-    /// The run's id, if the values get stamps.
-    stamp: Option<u64>,
+    stamps: Option<Stamps>,
     prebuilt: Vec<Prebuilt>,
     turn: Cell<usize>,
 }
@@ -57,7 +59,7 @@ impl Payload {
             values: RefCell::new(values),
             keys: Vec::new(),
             codec,
-            stamp: None,
+            stamps: None,
             prebuilt: Vec::new(),
             turn: Cell::new(0),
         }
@@ -82,9 +84,9 @@ impl Payload {
     }
 
     /// Each value needs [`STAMP_BYTES`].
-    pub fn stamped(self, run: u64) -> Payload {
+    pub fn stamped(self, stamps: Stamps) -> Payload {
         Payload {
-            stamp: Some(run),
+            stamps: Some(stamps),
             ..self
         }
     }
@@ -94,18 +96,13 @@ impl Payload {
     pub fn prebuilt(mut self, records: u32) -> Result<Payload, BuildError> {
         let due = [Due::unkeyed(Instant::default(), records)];
         let variants = (self.values.borrow().len() / records as usize).max(1);
-        let built = (0..variants).map(|_| Ok(Prebuilt::of(self.build(&due, None, 0)?, records)));
+        let built = (0..variants).map(|_| Ok(Prebuilt::of(self.build(&due, Origin::default(), 0)?, records)));
         self.prebuilt = built.collect::<Result<_, BuildError>>()?;
         Ok(self)
     }
 
     /// A batch of these records. Their timestamp is `now_ms`.
-    pub fn batch(
-        &self,
-        due: &[Due],
-        numbering: Option<Numbering>,
-        now_ms: i64,
-    ) -> Result<Encoded, BuildError> {
+    pub fn batch(&self, due: &[Due], origin: Origin, now_ms: i64) -> Result<Encoded, BuildError> {
         let prebuilt = self.prebuilt.get(self.turn.get() % self.prebuilt.len().max(1));
         match (prebuilt, due) {
             (Some(prebuilt), [due]) if due.records == prebuilt.records => {
@@ -114,20 +111,21 @@ impl Payload {
             }
             _ => Ok(Encoded {
                 header: None,
-                rest: self.build(due, numbering, now_ms)?,
+                rest: self.build(due, origin, now_ms)?,
             }),
         }
     }
 
-    fn build(&self, due: &[Due], numbering: Option<Numbering>, now_ms: i64) -> Result<Bytes, BuildError> {
+    fn build(&self, due: &[Due], origin: Origin, now_ms: i64) -> Result<Bytes, BuildError> {
         let mut values = self.values.borrow_mut();
         let length = |all: &[Vec<u8>]| all.first().map_or(0, Vec::len);
         let records: usize = due.iter().map(|due| due.records as usize).sum();
         let mut batch = BatchBuilder::new(Offset(0))
             .capacity(records * (length(&self.keys) + length(&values) + 2 * RECORD_OVERHEAD_BYTES))
             .compression(self.codec);
-        if let Some(numbering) = numbering {
-            batch = batch.producer(numbering.id, numbering.epoch, numbering.sequence);
+        if let Some(numbering) = origin.numbering {
+            let sequence = Sequence((origin.first % (1 << 31)) as i32);
+            batch = batch.producer(numbering.id, numbering.epoch, sequence);
         }
         let count = values.len().max(1);
         for due in due {
@@ -137,8 +135,12 @@ impl Payload {
                 let value = values
                     .get_mut(turn % count)
                     .map_or(&mut [][..], Vec::as_mut_slice);
-                if let (Some(run), Some(stamp)) = (self.stamp, value.first_chunk_mut::<STAMP_BYTES>()) {
-                    *stamp = (u128::from(run) << 64 | u128::from(due.at.as_nanos())).to_be_bytes();
+                if let (Some(stamps), Some(place)) = (self.stamps, value.first_chunk_mut::<STAMP_BYTES>()) {
+                    *place = stamps.write(Stamp {
+                        stream: origin.stream,
+                        sequence: (origin.first + batch.record_count() as u64) as u32,
+                        due: due.at,
+                    });
                 }
                 batch.append(Timestamp(now_ms), key.map(Vec::as_slice), Some(value));
             }
@@ -147,10 +149,28 @@ impl Payload {
     }
 }
 
-/// When a record was due. `None` if it is of another run.
-pub fn due_time(value: &[u8], run: u64) -> Option<Instant> {
-    let stamp = u128::from_be_bytes(*value.first_chunk::<STAMP_BYTES>()?);
-    ((stamp >> 64) as u64 == run).then_some(Instant::from_nanos(stamp as u64))
+/// The bytes of the record with this index in a batch. All records of a batch have the same timestamp.
+pub fn record_bytes(index: usize, key_bytes: usize, value_bytes: usize) -> usize {
+    let varint = |number: usize| (2 * number + 1).ilog2() as usize / 7 + 1;
+    // The attributes, the delta of the timestamp and the number of headers have one byte each.
+    let body = 3 + varint(index) + varint(key_bytes) + key_bytes + varint(value_bytes) + value_bytes;
+    varint(body) + body
+}
+
+/// The most records that fit into a batch, but at least one. Like Kafka's Java client, this leaves a twentieth for a compression that
+/// makes random bytes larger.
+pub fn batch_records(batch_bytes: usize, key_bytes: usize, value_bytes: usize, codec: Codec) -> u32 {
+    let room = batch_bytes.saturating_sub(HEADER_BYTES);
+    let room = if codec == Codec::None {
+        room
+    } else {
+        room * 20 / 21
+    };
+    let sums = (0..).scan(0, |sum, index| {
+        *sum += record_bytes(index, key_bytes, value_bytes);
+        Some(*sum)
+    });
+    sums.take_while(|sum| *sum <= room).count().max(1) as u32
 }
 
 /// A batch that gets new timestamps without a pass over its records.
@@ -247,7 +267,17 @@ mod tests {
     use engine::batch::Batch;
 
     fn bytes(payload: &Payload, due: &[Due], now_ms: i64) -> Vec<u8> {
-        let encoded = payload.batch(due, None, now_ms).unwrap();
+        let encoded = payload
+            .batch(
+                due,
+                Origin {
+                    stream: 3,
+                    first: 7,
+                    numbering: None,
+                },
+                now_ms,
+            )
+            .unwrap();
         let header = encoded.header.iter().flatten();
         header.chain(&encoded.rest).copied().collect()
     }
@@ -281,19 +311,71 @@ mod tests {
             records: 1,
             key: Some(number as u16 % 2),
         });
+        let stamps = Stamps {
+            run_id: u64::MAX - 1,
+            epoch: Instant::from_nanos(500),
+        };
         let keys = vec![b"even".to_vec(), b"odd".to_vec()];
         for codec in Codec::ALL {
-            let payload = Payload::of_text(1, 40, codec).with_keys(keys.clone()).stamped(9);
+            let payload = Payload::of_text(1, 40, codec)
+                .with_keys(keys.clone())
+                .stamped(stamps);
             let bytes = bytes(&payload, &due, 0);
             let records = Batch::only(&bytes).unwrap().records(1 << 20).unwrap();
             assert_eq!(records.iter().count(), 3);
-            for (record, due) in records.iter().flatten().zip(due) {
-                let value = record.value.unwrap();
-                assert_eq!((due_time(value, 9), due_time(value, 8)), (Some(due.at), None));
+            for ((record, due), sequence) in records.iter().flatten().zip(due).zip(7..) {
+                let stamp = Stamp {
+                    stream: 3,
+                    sequence,
+                    due: due.at,
+                };
+                assert_eq!(stamps.read(record.value.unwrap()), Some(stamp));
                 assert_eq!(record.key, Some(&keys[usize::from(due.key.unwrap())][..]));
             }
         }
-        assert_eq!(due_time(b"short", 9), None);
+        assert_eq!(stamps.read(b"short"), None);
+    }
+
+    /// Breaks in production: with the usual `batch.size` of 1 MiB, brokers reject each full batch as too large.
+    #[test]
+    fn a_batch_is_as_full_as_its_size_allows() {
+        for (limit, key_bytes, value_bytes) in [
+            (1 << 20, 0, 1024),
+            (1 << 20, 10, 16),
+            (16_384, 10, 100),
+            (400, 0, 57),
+        ] {
+            let payload =
+                Payload::new(vec![vec![0; value_bytes]], Codec::None).with_keys(vec![vec![0; key_bytes]]);
+            let key = (key_bytes > 0).then_some(0);
+            let size = |records| {
+                bytes(
+                    &payload,
+                    &[Due {
+                        key,
+                        ..Due::unkeyed(Instant::default(), records)
+                    }],
+                    0,
+                )
+                .len()
+            };
+            let records = batch_records(limit, key_bytes, value_bytes, Codec::None);
+            assert!(
+                size(records) <= limit && size(records + 1) > limit,
+                "{limit} {value_bytes}"
+            );
+        }
+        assert_eq!(batch_records(0, 0, 1024, Codec::None), 1);
+        let mut chance = Chance::new(1);
+        let random =
+            Vec::from_iter((0..64).map(|_| Vec::from_iter((0..1024).map(|_| chance.next_u64() as u8))));
+        for codec in Codec::ALL {
+            let due = Due::unkeyed(Instant::default(), batch_records(16_600, 0, 1024, codec));
+            assert!(
+                bytes(&Payload::new(random.clone(), codec), &[due], 0).len() <= 16_600,
+                "{codec}"
+            );
+        }
     }
 
     #[test]

@@ -11,10 +11,12 @@ use serde_json::json;
 use crate::flags::{self, Common, Shape};
 use crate::leaders::Leaders;
 use crate::payload::Payload;
-use crate::producer::{Batching, Config, Keys, Producer, Producers};
+use crate::producer::{BUFFER_BYTES, Batching, Config, Keys, Producer, Producers};
 use crate::progress::Shown;
+use crate::properties::client_config;
 use crate::run::Run;
 use crate::schedule::Schedule;
+use crate::setup::connected;
 
 /// Number of records if no end of the run is given.
 const RECORDS_DEFAULT: u64 = 1_000_000;
@@ -37,9 +39,8 @@ impl Produce {
         if self.common.seconds.is_none() {
             self.common.records.get_or_insert(RECORDS_DEFAULT);
         }
-        self.common
-            .target
-            .run(async |cluster| self.measure(&cluster).await)
+        let config = client_config(&self.common.target, |properties| self.shape.fill(properties))?;
+        connected(config, async |cluster| self.measure(&cluster).await)
     }
 
     async fn measure(&self, cluster: &Cluster) -> Result<(), CliError> {
@@ -47,11 +48,7 @@ impl Produce {
         let burst_records = u64::from(shape.batch_records) * u64::from(self.request_batches);
         shape.check_size(shape.batch_records.into())?;
         let topic = common.topic(cluster).await?;
-        let payload = Payload::of_text(
-            shape.batch_records,
-            shape.record_bytes,
-            shape.delivery.compression,
-        );
+        let payload = Payload::of_text(shape.batch_records, shape.record_bytes, shape.delivery.codec());
         let sending = Sending {
             payload: payload.prebuilt(shape.batch_records)?,
             burst_records,
@@ -63,9 +60,10 @@ impl Produce {
         let producers = sending
             .connect(cluster, (common, shape), (&topic, &leaders), &run)
             .await?;
+        let described = common.to_json(cluster, &topic).await;
         let settings = flags::merged([
             flags::settings("produce", cluster.bootstrap(), "send to acknowledgement"),
-            common.to_json(&topic),
+            described,
             shape.to_json(),
             json!({"request_batches": self.request_batches}),
         ]);
@@ -101,13 +99,14 @@ impl Sending {
             payload: self.payload,
             keys: Keys::None,
             record_bytes: shape.record_bytes,
+            buffer_bytes: BUFFER_BYTES,
             batching: Batching {
                 batch_records: self.batch_records,
                 linger: Duration::ZERO,
                 request_batches: self.request_batches,
                 request_records: u64::MAX,
             },
-            acks: shape.delivery.acks.into(),
+            acks: shape.delivery.acks(),
             in_flight: shape.in_flight_max(),
             producers: shares.len(),
         });

@@ -118,12 +118,13 @@ impl Progress {
             ],
         };
         for (tally, name, tag) in tallies {
+            let is_arrivals = std::ptr::eq(tally, &run.arrivals);
             let mut tally = tally.borrow_mut();
             if let Some(log) = self.log.borrow_mut().as_mut().filter(|_| tally.is_measured(from)) {
                 let since = from.saturating_since(tally.measured_from());
                 log.write(tally.interval_latencies(), since, now.saturating_since(from), tag);
             }
-            let point = tally.close_interval(start, from, now);
+            let point = tally.close_interval(start, from, now, is_arrivals.then(|| run.missing().backlog));
             if has_line {
                 let phase = if point.is_warmup { "  warm-up" } else { "" };
                 self.note(&format!(

@@ -10,9 +10,13 @@ use cli::output::{self, number};
 use futures_util::future::select;
 use reactor::Instant;
 use reactor::sync::Notify;
+use serde_json::{Value, json};
 
 use crate::figures::Figures;
+use crate::ledger::{Ledger, Missing};
+use crate::limits::{Clients, Limit, Throttling};
 use crate::progress::Progress;
+use crate::stamp::Stamps;
 use crate::tally::Tally;
 use crate::usage::{Usage, Watch};
 
@@ -35,7 +39,7 @@ enum Stop {
 }
 
 pub struct Run {
-    pub id: u64,
+    pub stamps: Stamps,
     /// A partition that makes no progress for this time ends the run.
     pub timeout: Duration,
     /// Number of consumers that read each record.
@@ -44,6 +48,8 @@ pub struct Run {
     pub tally: RefCell<Tally>,
     /// Counts and latencies of the consumers that read the producers' records.
     pub arrivals: RefCell<Tally>,
+    pub ledger: RefCell<Ledger>,
+    throttling: RefCell<Throttling>,
     start: Cell<Instant>,
     /// No record is due from this time on.
     until: Cell<Instant>,
@@ -59,11 +65,16 @@ pub struct Run {
 impl Run {
     pub fn new(timeout: Duration, subscriptions: u64) -> Rc<Run> {
         Rc::new(Run {
-            id: reactor::random_u64(),
+            stamps: Stamps {
+                run_id: reactor::random_u64(),
+                epoch: reactor::now(),
+            },
             timeout,
             subscriptions,
             tally: RefCell::new(Tally::new(NEVER)),
             arrivals: RefCell::new(Tally::new(NEVER)),
+            ledger: RefCell::new(Ledger::new(subscriptions as usize)),
+            throttling: RefCell::default(),
             start: Cell::new(NEVER),
             until: Cell::new(NEVER),
             sends_until: Cell::new(NEVER),
@@ -133,6 +144,16 @@ impl Run {
         self.limit(reactor::now(), Duration::ZERO, Duration::ZERO);
     }
 
+    /// Fails the run, but lets the records that are under way arrive, so that they do not count as lost.
+    pub fn fail_gracefully(&self, why: String) {
+        self.wind_down(Stop::Failure(why));
+    }
+
+    fn wind_down(&self, stop: Stop) {
+        self.stop.borrow_mut().get_or_insert(stop);
+        self.limit(reactor::now(), OVERTIME / 4, OVERTIME);
+    }
+
     pub fn is_abandoned(&self) -> bool {
         reactor::now() >= self.waits_until.get()
     }
@@ -164,6 +185,17 @@ impl Run {
         }
     }
 
+    pub fn missing(&self) -> Missing {
+        self.ledger.borrow().missing()
+    }
+
+    /// Notes the `throttle_time_ms` of a response.
+    pub fn throttled(&self, clients: Clients, throttle_ms: i32, now: Instant) {
+        if throttle_ms > 0 && self.tally.borrow().is_measured(now) {
+            self.throttling.borrow_mut().add(clients, throttle_ms);
+        }
+    }
+
     /// Throughput is divided by the time until then, also if the last record has come earlier.
     pub fn lasted_until(&self, end: Instant) {
         self.tally.borrow_mut().last_until(end);
@@ -176,13 +208,19 @@ impl Run {
         let signals = async {
             loop {
                 reactor::shutdown_signal().await;
-                self.stop.borrow_mut().get_or_insert(Stop::Signal);
-                self.limit(reactor::now(), OVERTIME / 4, OVERTIME);
+                self.wind_down(Stop::Signal);
             }
         };
         select(pin!(work), select(pin!(signals), pin!(progress.follow(self)))).await;
         self.usage.replace(watch.finish());
         progress.finish(self);
+        if let (Some(pid), Some(usage)) = (watched, &*self.usage.borrow())
+            && usage.watched_s.is_none()
+        {
+            output::warn(&format!(
+                "--watch-pid: no process {pid} has run on this machine for the whole measurement"
+            ));
+        }
     }
 
     /// [`Run::supervise`] for work that has nothing to count when it is abandoned.
@@ -195,8 +233,18 @@ impl Run {
         tally.borrow().result(self.usage.borrow().clone())
     }
 
+    fn limits(&self) -> Vec<Limit> {
+        Limit::find(&self.throttling.borrow(), self.usage.borrow().as_ref())
+    }
+
+    /// The keys that say whether these figures can be trusted.
+    pub fn to_json(&self, figures: &Figures) -> Value {
+        let limits = Vec::from_iter(self.limits().iter().map(Limit::to_json));
+        json!({"failure": self.failure(figures), "limits": limits})
+    }
+
     /// Why the run was not what was asked for.
-    pub fn failure(&self, figures: &Figures) -> Option<String> {
+    fn failure(&self, figures: &Figures) -> Option<String> {
         match (self.stop.borrow().clone(), figures.first_error.clone()) {
             (Some(Stop::Signal), None) if self.is_endless.get() => None,
             (Some(Stop::Signal), _) => Some(CliError::Interrupted.to_string()),
@@ -210,6 +258,7 @@ impl Run {
 
     /// The outcome of the command, after the figures are printed.
     pub fn verdict(&self, figures: &Figures) -> Result<(), CliError> {
+        self.limits().iter().for_each(|limit| output::warn(&limit.text));
         let Some(why) = self.failure(figures) else {
             if figures.unsent > 0 {
                 let unsent = number::grouped(figures.unsent);

@@ -1,13 +1,22 @@
-//! Prepares the topic of a run, and distributes its partitions over the connections.
+//! Connects a run, prepares its topic, and distributes its partitions over the connections.
 
 use std::collections::BTreeMap;
 
+use cli::target::on_reactor;
 use cli::{CliError, output};
-use client::{AskError, Cluster, NewTopic, OffsetSpec, Resource, Topic, list_offsets};
+use client::{AskError, ClientConfig, Cluster, NewTopic, OffsetSpec, Resource, Topic, list_offsets};
 
 use crate::flags::{Common, Creation};
 
 const TOPIC_DEFAULT: &str = "ringlog-bench";
+
+/// Runs a load on a new reactor.
+pub fn connected(
+    config: ClientConfig,
+    load: impl AsyncFnOnce(Cluster) -> Result<(), CliError>,
+) -> Result<(), CliError> {
+    on_reactor(async { load(Cluster::connect(config).await?).await })?
+}
 
 impl Creation {
     pub fn topic<'a>(&'a self, name: &'a str, partitions: i32) -> NewTopic<'a> {

@@ -1,5 +1,7 @@
 //! Counts the events of a run, in all and for each interval.
 
+use std::time::Duration;
+
 use hdrhistogram::Histogram;
 use reactor::Instant;
 
@@ -9,6 +11,8 @@ use crate::usage::Usage;
 /// Latencies have three significant digits, up to a day. Longer ones count as a day.
 const LATENCY_MAX_NS: u64 = 86_400_000_000_000;
 const SIGNIFICANT_DIGITS: u8 = 3;
+/// A stall is a time of at least this length in which a record waits, and none is completed.
+const STALL_MIN: Duration = Duration::from_secs(1);
 
 /// Events before `measured_from` are warm-up, and count only in their interval.
 #[derive(Debug)]
@@ -22,7 +26,13 @@ pub struct Tally {
     errors: u64,
     unsent: u64,
     first_error: Option<String>,
+    duplicates: u64,
     series: Vec<Point>,
+    /// The start of the run, for the times in the result.
+    start: Instant,
+    /// No stall begins before this time.
+    moved_at: Instant,
+    stalls: Vec<[Instant; 2]>,
 }
 
 #[derive(Debug)]
@@ -76,7 +86,11 @@ impl Tally {
             errors: 0,
             unsent: 0,
             first_error: None,
+            duplicates: 0,
             series: Vec::new(),
+            start: measured_from,
+            moved_at: Instant::default(),
+            stalls: Vec::new(),
         }
     }
 
@@ -125,11 +139,24 @@ impl Tally {
         if count == 0 {
             return; // it would still become the maximum
         }
+        let waits_since = due.max(std::mem::replace(&mut self.moved_at, now));
+        if now.saturating_since(waits_since) >= STALL_MIN {
+            self.stalls.push([waits_since, now]);
+        }
         let latency = now.as_nanos().saturating_sub(due.as_nanos()).max(1);
         self.interval.latencies_ns.saturating_record_n(latency, count);
         if self.is_measured(due) {
             self.measured.latencies_ns.saturating_record_n(latency, count);
         }
+    }
+
+    /// The load itself has paused until now, so that time is no stall.
+    pub fn resume(&mut self, now: Instant) {
+        self.moved_at = now;
+    }
+
+    pub fn duplicate(&mut self) {
+        self.duplicates += 1;
     }
 
     pub fn unsent(&mut self, records: u64) {
@@ -157,7 +184,14 @@ impl Tally {
     }
 
     /// Adds the interval to the series of a run that began at `start`.
-    pub fn close_interval(&mut self, start: Instant, from: Instant, to: Instant) -> Point {
+    pub fn close_interval(
+        &mut self,
+        start: Instant,
+        from: Instant,
+        to: Instant,
+        backlog: Option<u64>,
+    ) -> Point {
+        self.start = start;
         let counts = &mut self.interval;
         let (records_per_s, mb_per_s) = counts.rates(to.saturating_since(from).as_secs_f64());
         let us_at = |quantile| (!counts.latencies_ns.is_empty()).then(|| counts.us_at(quantile));
@@ -169,6 +203,7 @@ impl Tally {
             p50_us: us_at(0.5),
             p99_us: us_at(0.99),
             max_us: us_at(1.0),
+            backlog,
         };
         (counts.records, counts.bytes) = (0, 0);
         counts.latencies_ns.reset();
@@ -182,6 +217,7 @@ impl Tally {
             self.last.saturating_since(self.measured_from).as_secs_f64(),
         );
         let (records_per_s, mb_per_s) = counts.rates(seconds);
+        let since_start = |time: Instant| rounded(time.saturating_since(self.start).as_secs_f64(), 3);
         Figures {
             records: counts.records,
             bytes: counts.bytes,
@@ -194,9 +230,12 @@ impl Tally {
             p95_us: counts.us_at(0.95),
             p99_us: counts.us_at(0.99),
             p999_us: counts.us_at(0.999),
+            p9999_us: counts.us_at(0.9999),
             max_us: counts.us_at(1.0),
             errors: self.errors,
             unsent: self.unsent,
+            duplicates: self.duplicates,
+            stalls_s: self.stalls.iter().map(|stall| stall.map(since_start)).collect(),
             first_error: self.first_error.clone(),
             usage,
             series: self.series.clone(),
@@ -213,7 +252,6 @@ fn rounded(value: f64, digits: i32) -> f64 {
 mod tests {
     use super::*;
     use serde_json::Value;
-    use std::time::Duration;
 
     fn ms(ms: u64) -> Instant {
         Instant::default() + Duration::from_millis(ms)
@@ -288,13 +326,25 @@ mod tests {
         assert!(result.to_text("latency").contains("10 given up unsent"));
     }
 
+    /// Breaks in production: a report hides a failover, or calls a low rate or the pause for a backlog a stall.
+    #[test]
+    fn a_stall_is_a_wait_in_which_nothing_is_completed() {
+        let mut tally = Tally::new(ms(0));
+        for (due, now) in [(0, 5), (5000, 5005), (5002, 8000), (5003, 8001), (5004, 8900)] {
+            tally.completed(ms(due), ms(now), 1, 1);
+        }
+        tally.resume(ms(20_000));
+        tally.completed(ms(9000), ms(20_100), 1, 1);
+        assert_eq!(tally.result(None).stalls_s, [[5.005, 8.0]]);
+    }
+
     /// Breaks in production: a broker that dies after a second of ten would show the full rate.
     #[test]
     fn silence_until_the_end_lowers_the_throughput_and_shows_in_the_series() {
         let mut tally = Tally::new(ms(0));
         tally.completed(ms(900), ms(1000), 800, 8_000_000);
-        let first = tally.close_interval(ms(0), ms(0), ms(2000));
-        let second = tally.close_interval(ms(0), ms(2000), ms(10_000));
+        let first = tally.close_interval(ms(0), ms(0), ms(2000), None);
+        let second = tally.close_interval(ms(0), ms(2000), ms(10_000), None);
         assert_eq!(
             (first.records_per_s, first.mb_per_s, first.p99_us.is_some()),
             (400.0, 4.0, true)

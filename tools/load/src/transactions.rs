@@ -16,7 +16,9 @@ use types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 use super::flags::{self, Common};
 use super::progress::Shown;
+use super::properties::client_config;
 use super::run::Run;
+use super::setup::connected;
 
 const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
 const DEFAULT_LENGTH: Duration = Duration::from_secs(10);
@@ -40,9 +42,8 @@ struct Producer {
 
 impl Transactions {
     pub fn run(self) -> Result<(), CliError> {
-        self.common
-            .target
-            .run(async |cluster| self.measure(&cluster).await)
+        let config = client_config(&self.common.target, |_| Ok(()))?;
+        connected(config, async |cluster| self.measure(&cluster).await)
     }
 
     async fn measure(&self, cluster: &Cluster) -> Result<(), CliError> {
@@ -52,8 +53,9 @@ impl Transactions {
             producers.push(self.producer(cluster, &topic, number).await?);
         }
         let (common, run) = (&self.common, Run::new(cluster.timeout(), 0));
+        let described = common.to_json(cluster, &topic).await;
         let settings = flags::settings("transactions", cluster.bootstrap(), "commit");
-        let settings = flags::merged([settings, common.to_json(&topic)]);
+        let settings = flags::merged([settings, described]);
         let progress = common.progress(Shown::Requests, common.records)?;
         run.begin(
             reactor::now(),

@@ -2,9 +2,10 @@
 //!
 //! If the load generator has no processor time left, the result measures the generator, not the broker.
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
+use std::time::Duration;
 
 use reactor::{Instant, Task};
 use serde_json::{Value, json};
@@ -13,6 +14,10 @@ use serde_json::{Value, json};
 const TICKS_PER_SECOND: f64 = 100.0;
 /// Maximum number of cores to report.
 const CORES_MAX: usize = 64;
+/// The thread is judged for each period, because it may be the limit for only a part of a run, such as the drain of a backlog.
+const PERIOD: Duration = Duration::from_millis(500);
+/// A thread that is busy for this share of a period delays the records itself.
+const SATURATED: f64 = 0.9;
 
 /// Processor times so far, in seconds. 0 if they cannot be read.
 #[derive(Debug, Clone, Default)]
@@ -63,20 +68,60 @@ fn core_seconds(stat: &str) -> Vec<(f64, f64)> {
     stat.lines().filter_map(core).take(CORES_MAX).collect()
 }
 
-/// Reads the processor times at the start and at the end of the measured part of a run.
+/// The time for which this thread has run or has waited for a core. Without the kernel's statistics, only the first is known.
+fn busy_seconds() -> f64 {
+    let bytes = reactor::disk::read(Path::new("/proc/thread-self/schedstat")).unwrap_or_default();
+    let text = String::from_utf8_lossy(&bytes);
+    let times = text.split_whitespace().take(2).flat_map(str::parse::<f64>);
+    let ns: f64 = times.sum();
+    if ns > 0.0 { ns / 1e9 } else { own_seconds() }
+}
+
+/// Adds up the periods in which the thread was saturated.
+#[derive(Debug, Default)]
+struct Saturation {
+    /// The end of the last period, and the busy seconds until then.
+    last: (Instant, f64),
+    seconds: f64,
+    saturated_s: f64,
+}
+
+impl Saturation {
+    fn end_period(&mut self, now: Instant, busy_s: f64) {
+        let (from, busy_before_s) = std::mem::replace(&mut self.last, (now, busy_s));
+        let length = now.saturating_since(from);
+        self.seconds += length.as_secs_f64();
+        // The kernel's counts are too coarse for the short rest at the end of a run.
+        if length >= PERIOD / 2 && busy_s - busy_before_s >= length.as_secs_f64() * SATURATED {
+            self.saturated_s += length.as_secs_f64();
+        }
+    }
+}
+
+/// Reads the processor times during the measured part of a run.
 pub struct Watch {
     watched: Option<u32>,
-    begun: Rc<Cell<Option<Times>>>,
+    begun: Rc<RefCell<Option<(Times, Saturation)>>>,
     task: Task<()>,
 }
 
 impl Watch {
     pub fn start(watched: Option<u32>, measured_from: Instant) -> Watch {
-        let begun = Rc::new(Cell::new(None));
+        let begun = Rc::new(RefCell::new(None));
         let place = begun.clone();
         let task = reactor::spawn(async move {
             reactor::sleep_until(measured_from).await;
-            place.set(Some(Times::read(watched)));
+            let saturation = Saturation {
+                last: (reactor::now(), busy_seconds()),
+                ..Saturation::default()
+            };
+            place.replace(Some((Times::read(watched), saturation)));
+            loop {
+                reactor::sleep(PERIOD).await;
+                if let Some((_, saturation)) = place.borrow_mut().as_mut() {
+                    saturation.end_period(reactor::now(), busy_seconds());
+                }
+            }
         });
         Watch { watched, begun, task }
     }
@@ -84,7 +129,8 @@ impl Watch {
     /// `None` if the run ended before the measured part started.
     pub fn finish(self) -> Option<Usage> {
         self.task.abort();
-        let before = self.begun.take()?;
+        let (before, mut saturation) = self.begun.take()?;
+        saturation.end_period(reactor::now(), busy_seconds());
         let now = Times::read(self.watched);
         let busy = |((busy, all), (busy_before, all_before)): (&(f64, f64), &(f64, f64))| {
             let all = all - all_before;
@@ -95,6 +141,8 @@ impl Watch {
             }
         };
         Some(Usage {
+            seconds: saturation.seconds,
+            saturated_s: saturation.saturated_s,
             load_s: now.load - before.load,
             watched_s: now.watched.zip(before.watched).map(|(now, before)| now - before),
             cores_busy: now.cores.iter().zip(&before.cores).map(busy).collect(),
@@ -103,21 +151,25 @@ impl Watch {
 }
 
 /// Processor times of the measured part of a run, in seconds.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Default, Clone, PartialEq)]
 pub struct Usage {
+    pub seconds: f64,
+    /// The part of `seconds` in which the load's thread had no idle time.
+    pub saturated_s: f64,
     load_s: f64,
-    watched_s: Option<f64>,
+    pub watched_s: Option<f64>,
     /// The fraction of time that each core was busy.
     cores_busy: Vec<f64>,
 }
 
 impl Usage {
     pub fn to_json(&self) -> Value {
-        let share = |busy: &f64| (busy * 1000.0).round() / 1000.0;
+        let rounded = |value: &f64| (value * 1000.0).round() / 1000.0;
         json!({
             "load_s": self.load_s,
+            "saturated_s": rounded(&self.saturated_s),
             "watched_s": self.watched_s,
-            "cores_busy": self.cores_busy.iter().map(share).collect::<Vec<_>>(),
+            "cores_busy": self.cores_busy.iter().map(rounded).collect::<Vec<_>>(),
         })
     }
 
@@ -141,6 +193,16 @@ impl Usage {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Breaks in production: a drain that the load has limited passes for the broker's, because the rest of the run was light.
+    #[test]
+    fn only_the_periods_without_idle_time_are_saturated() {
+        let mut saturation = Saturation::default();
+        for (ms, busy_s) in [(1000, 0.2), (3000, 2.1), (4000, 2.9), (4010, 2.91)] {
+            saturation.end_period(Instant::from_nanos(ms * 1_000_000), busy_s);
+        }
+        assert_eq!((saturation.seconds, saturation.saturated_s), (4.01, 2.0));
+    }
 
     #[test]
     fn times_are_read_from_the_right_fields() {

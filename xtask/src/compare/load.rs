@@ -109,7 +109,10 @@ impl Load {
         if is_workload || session.options.suite.has_only_defaults() {
             command.args(series::FINE);
         }
-        if !is_workload {
+        if is_workload {
+            // The disks of a comparison have no other users, and no room to spare.
+            command.args(["--min-free-bytes", "0"]);
+        } else {
             command.args(["--topic", topic]);
         }
         for config in &self.topic_configs {

@@ -1,4 +1,4 @@
-//! Times the records of this run's producers when they reach a consumer.
+//! Times and counts the records of this run's producers when they reach a consumer.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -7,31 +7,43 @@ use engine::batch::Batch;
 use reactor::Instant;
 
 use super::Reader;
-use crate::payload;
+use crate::ledger::{Arrival, Missing};
 use crate::run::Run;
 use crate::schedule::Schedule;
 
 /// How long after the last acknowledgement records may still arrive.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL: Duration = Duration::from_millis(20);
 /// The records that do not arrive enter the histogram in at most so many steps.
 const MISSING_STEPS: u64 = 1000;
 const DECOMPRESSED_BYTES_MAX: usize = 1 << 30;
 
+/// The reader of all consumers of one subscription.
 #[derive(Clone)]
-pub struct Arrivals(pub Rc<Run>);
+pub struct Arrivals {
+    pub run: Rc<Run>,
+    pub subscription: usize,
+}
 
 impl Reader for Arrivals {
     fn batch(&self, batch: Batch<'_>, now: Instant) {
-        let run = &self.0;
+        let run = &self.run;
         let records = match batch.records(DECOMPRESSED_BYTES_MAX) {
             Ok(records) => records,
             Err(error) => return run.fail(format!("an unreadable batch has arrived: {error}")),
         };
-        let (mut tally, mut count) = (run.arrivals.borrow_mut(), 0);
+        let (mut tally, mut ledger, mut count) = (run.arrivals.borrow_mut(), run.ledger.borrow_mut(), 0);
         for record in records.iter().flatten() {
-            if let Some(due) = payload::due_time(record.value.unwrap_or_default(), run.id) {
-                count += 1;
-                tally.waited(due, now, 1);
+            let Some(stamp) = run.stamps.read(record.value.unwrap_or_default()) else {
+                continue;
+            };
+            match ledger.arrive(self.subscription, stamp) {
+                Arrival::First => {
+                    count += 1;
+                    tally.waited(stamp.due, now, 1);
+                }
+                Arrival::Duplicate => tally.duplicate(),
+                Arrival::Foreign => {}
             }
         }
         if count > 0 {
@@ -41,35 +53,33 @@ impl Reader for Arrivals {
 }
 
 impl Arrivals {
-    /// Acknowledged records that have not arrived, for all subscriptions together.
-    pub fn backlog(&self) -> u64 {
-        let expected = self.0.tally.borrow().all_records() * self.0.subscriptions;
-        expected.saturating_sub(self.0.arrivals.borrow().all_records())
-    }
-
     /// After the producers have ended: waits for their last records, and counts those that do not come.
-    pub async fn finish(&self, schedule: &Schedule) {
-        let (run, ended) = (&self.0, reactor::now());
-        let (mut backlog, mut moved_at) = (self.backlog(), ended);
-        while backlog > 0 && reactor::now() < ended + ARRIVAL_TIMEOUT && !run.is_abandoned() {
-            reactor::sleep(Duration::from_millis(5)).await;
-            if std::mem::replace(&mut backlog, self.backlog()) != backlog {
+    pub async fn finish(run: &Run, schedule: &Schedule) {
+        let ended = reactor::now();
+        let (mut missing, mut moved_at) = (run.missing(), ended);
+        while missing != Missing::default() && reactor::now() < ended + ARRIVAL_TIMEOUT && !run.is_abandoned()
+        {
+            reactor::sleep(POLL).await;
+            if std::mem::replace(&mut missing, run.missing()) != missing {
                 moved_at = reactor::now();
             }
         }
         let (now, mut tally) = (reactor::now(), run.arrivals.borrow_mut());
         // Those that are missing count as the newest ones, which gives a lower bound of their wait.
         let (acknowledged, subscriptions) = (run.tally.borrow().all_records(), run.subscriptions.max(1));
-        let step = backlog.div_ceil(MISSING_STEPS).max(1);
-        for newer in (0..backlog).step_by(step as usize) {
+        let count = missing.backlog + missing.skipped;
+        let step = count.div_ceil(MISSING_STEPS).max(1);
+        for newer in (0..count).step_by(step as usize) {
             let record = acknowledged.saturating_sub(newer / subscriptions + 1);
             let due = schedule.due_at(record / schedule.burst_records());
-            tally.waited(due.unwrap_or(ended), now, step.min(backlog - newer));
+            tally.waited(due.unwrap_or(ended), now, step.min(count - newer));
         }
-        // Consumers that were still reading are slow. Otherwise the records are lost.
-        match moved_at + ARRIVAL_TIMEOUT / 2 <= now || run.has_failed() {
-            true => tally.failed(backlog, || "acknowledged records did not arrive".to_owned()),
-            false => tally.unsent(backlog),
-        }
+        // Consumers that were still reading are slow, and only the records that they have passed are lost.
+        let lost = match moved_at + ARRIVAL_TIMEOUT / 2 <= now || run.has_failed() {
+            true => count,
+            false => missing.skipped,
+        };
+        tally.failed(lost, || "acknowledged records did not arrive".to_owned());
+        tally.unsent(count - lost);
     }
 }

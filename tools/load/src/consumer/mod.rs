@@ -17,6 +17,7 @@ use kafka_protocol::messages::FetchRequest;
 use reactor::{Instant, SendChunk};
 
 use crate::leaders::{Connection, Leaders, LinkError, RETRY_PAUSE};
+use crate::limits::Clients;
 use crate::run::Run;
 pub use arrivals::Arrivals;
 use wire::{PartitionAnswer, Session};
@@ -246,7 +247,7 @@ impl Lane {
         self.moved.clear();
         let (now, mut brought, mut refusal) = (reactor::now(), Brought::default(), None);
         let answer = self.buffer.get(4..).unwrap_or_default();
-        let (error, id) = wire::read_answer(version, answer, |answer: PartitionAnswer<'_>| {
+        let whole = wire::read_answer(version, answer, |answer: PartitionAnswer<'_>| {
             let found = places.binary_search_by_key(&answer.partition, |place| place.partition);
             if !answer.error.is_ok() {
                 refusal = Some(LinkError::Refused(answer.partition, answer.error));
@@ -257,6 +258,8 @@ impl Lane {
                 self.moved.push(position(&places[at]));
             }
         })?;
+        consumer.run.throttled(Clients::Consumers, whole.throttle_ms, now);
+        let (error, id) = (whole.error, whole.session_id);
         if id != 0 {
             let epoch = self.session.epoch.checked_add(1).unwrap_or(1);
             self.session = Session { id, epoch };

@@ -94,12 +94,20 @@ pub struct PartitionAnswer<'a> {
     pub records: &'a [u8],
 }
 
-/// Reads an answer and shows each partition; returns the error of the whole, and the id of the session.
+/// The fields of an answer that concern all its partitions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Answer {
+    pub error: ErrorCode,
+    pub session_id: i32,
+    pub throttle_ms: i32,
+}
+
+/// Reads an answer and shows each partition.
 pub fn read_answer<'a>(
     version: i16,
     frame: &'a [u8],
     mut visit: impl FnMut(PartitionAnswer<'a>),
-) -> Result<(ErrorCode, i32), WireError> {
+) -> Result<Answer, WireError> {
     let mut reader = Reader::new(frame, Encoding::Classic);
     reader.i32()?; // correlation id: one fetch at a time
     let mut reader = Reader::new(
@@ -107,11 +115,11 @@ pub fn read_answer<'a>(
         response_encoding(FETCH, version),
     );
     reader.end_struct()?;
-    reader.i32()?; // throttle time
-    let (mut error, mut session) = (ErrorCode::None, 0);
+    let throttle_ms = reader.i32()?;
+    let (mut error, mut session_id) = (ErrorCode::None, 0);
     if version >= 7 {
         error = ErrorCode::from_code(reader.i16()?);
-        session = reader.i32()?;
+        session_id = reader.i32()?;
     }
     for _ in 0..reader.array_count(2)? {
         reader.str()?;
@@ -141,7 +149,11 @@ pub fn read_answer<'a>(
         }
         reader.end_struct()?;
     }
-    Ok((error, session))
+    Ok(Answer {
+        error,
+        session_id,
+        throttle_ms,
+    })
 }
 
 #[cfg(test)]
@@ -206,15 +218,17 @@ mod tests {
                     .with_aborted_transactions(None)
                     .with_records(Some(Bytes::from_static(records)))
             };
-            let answer = FetchResponse::default().with_responses(vec![
-                FetchableTopicResponse::default()
-                    .with_topic(TopicName("orders".into()))
-                    .with_partitions(vec![partition(0, 0, b"some"), partition(5, 1, b"")]),
-            ]);
+            let answer = FetchResponse::default()
+                .with_throttle_time_ms(250)
+                .with_responses(vec![
+                    FetchableTopicResponse::default()
+                        .with_topic(TopicName("orders".into()))
+                        .with_partitions(vec![partition(0, 0, b"some"), partition(5, 1, b"")]),
+                ]);
             let frame = net::message::encode_response(version, 9, &answer).unwrap();
             let mut found = Vec::new();
-            let (error, _) = read_answer(version, &frame[4..], |partition| found.push(partition)).unwrap();
-            assert_eq!(error, ErrorCode::None);
+            let whole = read_answer(version, &frame[4..], |partition| found.push(partition)).unwrap();
+            assert_eq!((whole.error, whole.throttle_ms), (ErrorCode::None, 250));
             let expected = [
                 PartitionAnswer {
                     partition: 0,

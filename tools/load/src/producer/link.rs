@@ -5,16 +5,18 @@ use std::collections::VecDeque;
 use std::pin::pin;
 
 use bytes::BytesMut;
-use client::{Acks, Numbering};
+use client::Acks;
 use futures_util::future::select;
 use net::frame::next_frame;
 use reactor::Instant;
-use types::{ErrorCode, Sequence};
+use types::ErrorCode;
 
 use super::Producer;
 use super::queues::Batch;
 use super::wire::{Frames, read_answer};
 use crate::leaders::{Connection, LinkError};
+use crate::limits::Clients;
+use crate::payload::Origin;
 
 /// Requests that are handed to the kernel at once.
 const GATHER_MAX: usize = 32;
@@ -103,11 +105,12 @@ impl Link {
         }
         let now_ms = reactor::wall_ms();
         let encoded = batches.iter_mut().map(|batch| {
-            let numbering = producer.numbering.map(|numbering| Numbering {
-                sequence: Sequence((batch.first % (1 << 31)) as i32),
-                ..numbering
-            });
-            let encoded = producer.config.payload.batch(&batch.due, numbering, now_ms);
+            let origin = Origin {
+                stream: producer.first_stream + batch.queue,
+                first: batch.first,
+                numbering: producer.numbering,
+            };
+            let encoded = producer.config.payload.batch(&batch.due, origin, now_ms);
             encoded
                 .inspect(|encoded| batch.bytes = encoded.size_bytes() as u64)
                 .map(|encoded| (batch.partition, encoded))
@@ -150,6 +153,9 @@ impl Link {
 
     fn answer(&self, producer: &Producer, version: i16, frame: &[u8], now: Instant) -> Result<(), LinkError> {
         let answer = read_answer(version, frame)?;
+        producer
+            .run
+            .throttled(Clients::Producers, answer.throttle_ms, now);
         let mut in_flight = self.in_flight.borrow_mut();
         let expected = in_flight.front().map_or(-1, |request| request.correlation_id);
         if expected != answer.correlation_id {

@@ -28,7 +28,7 @@ use queues::{Batch, Queues};
 pub use queues::{Batching, Due};
 
 /// Kafka's default of `buffer.memory`. A record that finds no room stays due, and its latency grows.
-const BUFFER_BYTES: u64 = 32 << 20;
+pub const BUFFER_BYTES: u32 = 32 << 20;
 /// For all producers together. A waiting record takes 16 bytes, because its content is made when it is sent.
 const BUFFERED_RECORDS_MAX: u64 = 8 << 20;
 /// The unsent records of a producer enter the histogram in at most so many steps.
@@ -48,6 +48,7 @@ pub struct Config {
     pub payload: Payload,
     pub keys: Keys,
     pub record_bytes: usize,
+    pub buffer_bytes: u32,
     pub batching: Batching,
     pub acks: Acks,
     /// Requests on each connection.
@@ -64,6 +65,8 @@ pub struct Producer {
     /// The producer id and epoch, if the producer is idempotent.
     numbering: Option<Numbering>,
     queues: RefCell<Queues>,
+    /// The number in the ledger of the first queue's stream.
+    first_stream: usize,
     /// The next burst of this producer, if there is a rate.
     next: Cell<u64>,
     chance: RefCell<reactor::Chance>,
@@ -92,7 +95,9 @@ impl Producer {
         for broker in queues.route(|partition| leaders.of(partition)) {
             opened.insert(broker, open(cluster, broker).await?);
         }
+        let first_stream = run.ledger.borrow_mut().add_streams(partitions.len());
         Ok(Rc::new(Producer {
+            first_stream,
             config,
             run,
             leaders,
@@ -178,7 +183,7 @@ impl Producer {
 
     fn has_room(&self, queues: &Queues) -> bool {
         let config = &self.config;
-        let buffer = BUFFER_BYTES / config.record_bytes.max(1) as u64;
+        let buffer = u64::from(config.buffer_bytes) / config.record_bytes.max(1) as u64;
         let limit = buffer.min(BUFFERED_RECORDS_MAX / config.producers as u64);
         queues.waiting_records() < limit.max(config.batching.batch_records.into())
     }
@@ -222,6 +227,11 @@ impl Producer {
 
     fn acknowledge(&self, batch: &Batch, now: Instant) {
         self.queues.borrow_mut().acknowledge(batch, now);
+        let sequences = batch.first..batch.first + u64::from(batch.records);
+        self.run
+            .ledger
+            .borrow_mut()
+            .acknowledge(self.first_stream + batch.queue, sequences);
         let mut tally = self.run.tally.borrow_mut();
         tally.arrived(now, batch.records.into(), batch.bytes);
         for due in &batch.due {

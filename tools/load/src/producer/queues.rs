@@ -46,7 +46,8 @@ pub struct Batch {
     pub was_sent: bool,
     /// The size of the batch as it was sent.
     pub bytes: u64,
-    queue: usize,
+    /// The index of the partition among those of the producer.
+    pub queue: usize,
 }
 
 #[derive(Debug, Default)]

@@ -105,6 +105,7 @@ pub struct Answer {
     pub correlation_id: i32,
     /// The partitions with an error.
     pub refused: BTreeMap<i32, ErrorCode>,
+    pub throttle_ms: i32,
 }
 
 /// Reads the error codes of all partitions.
@@ -115,6 +116,7 @@ pub fn read_answer(version: i16, frame: &[u8]) -> Result<Answer, WireError> {
     let mut answer = Answer {
         correlation_id,
         refused: BTreeMap::new(),
+        throttle_ms: 0,
     };
     for _ in 0..reader.array_count(2)? {
         reader.str()?;
@@ -141,6 +143,7 @@ pub fn read_answer(version: i16, frame: &[u8]) -> Result<Answer, WireError> {
         }
         reader.end_struct()?;
     }
+    answer.throttle_ms = reader.i32()?;
     Ok(answer)
 }
 
@@ -210,11 +213,13 @@ mod tests {
                     .with_index(index)
                     .with_error_code(code)
             };
-            let answer = ProduceResponse::default().with_responses(vec![
-                TopicProduceResponse::default()
-                    .with_name(TopicName("orders".into()))
-                    .with_partition_responses(vec![partition(2, 0), partition(3, 10), partition(4, 6)]),
-            ]);
+            let answer = ProduceResponse::default()
+                .with_throttle_time_ms(250)
+                .with_responses(vec![
+                    TopicProduceResponse::default()
+                        .with_name(TopicName("orders".into()))
+                        .with_partition_responses(vec![partition(2, 0), partition(3, 10), partition(4, 6)]),
+                ]);
             let frame = net::message::encode_response(version, 77, &answer).unwrap();
             assert_eq!(
                 read_answer(version, &frame[4..]),
@@ -225,6 +230,7 @@ mod tests {
                         (4, ErrorCode::NotLeaderOrFollower)
                     ]
                     .into(),
+                    throttle_ms: 250,
                 })
             );
             assert!(read_answer(version, &frame[4..12]).is_err());

@@ -255,7 +255,7 @@ mod tests {
         let mut tally = Tally::new(second(0));
         for at in 0..3 {
             tally.completed(second(at), second(at + 1), 100, 2_000_000);
-            tally.close_interval(second(0), second(at), second(at + 1));
+            tally.close_interval(second(0), second(at), second(at + 1), None);
         }
         let run = |name: &str, figures: Value, acks: &str| Measured {
             name: name.to_owned(),

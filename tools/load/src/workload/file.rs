@@ -1,21 +1,25 @@
-//! Reads a workload file of the OpenMessaging Benchmark: a YAML mapping of keys to single values.
+//! Reads a workload file of the OpenMessaging Benchmark.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cli::output::number::{self, counted};
 use serde_json::{Value, json};
-use yaml_rust2::parser::{Event, Parser};
 
+use super::yaml;
 use crate::flags::RATE_MAX;
-use crate::payload::STAMP_BYTES;
+use crate::stamp::STAMP_BYTES;
+use crate::{input, payload};
 
 /// Kafka's default of `socket.request.max.bytes`.
 const MESSAGE_BYTES_MAX: f64 = (100 << 20) as f64;
 const POOL_BYTES_MAX: usize = 1 << 30;
 const COUNT_MAX: f64 = 1e7;
 const MINUTES_MAX: f64 = 1e6;
+/// The benchmark's keys are 7 random bytes in base64.
+const KEY_BYTES: usize = 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KeyDistributor {
@@ -56,6 +60,8 @@ pub struct Workload {
     pub warmup: Duration,
     /// The keys as they were given.
     pub given: Value,
+    /// The given keys that have no effect beside the others.
+    pub ignored: Vec<String>,
 }
 
 /// The keys that have not been used yet.
@@ -63,12 +69,10 @@ struct Keys(BTreeMap<String, String>);
 
 impl Workload {
     /// `changes` replace keys of the file. An error names the key that is its cause.
-    pub fn parse(bytes: &[u8], changes: &[(String, String)]) -> Result<Workload, String> {
-        let text = std::str::from_utf8(bytes).map_err(|_| "the file is not in UTF-8")?;
-        let mut keys = Keys::parse(text.trim_start_matches('\u{feff}'))?;
+    pub fn parse(text: &str, changes: &[(String, String)]) -> Result<Workload, String> {
+        let mut keys = Keys(yaml::mapping(text)?);
         keys.0.extend(changes.iter().cloned());
-        keys.0
-            .retain(|_, value| !["", "~", "null"].contains(&value.as_str()));
+        keys.0.retain(|_, value| !yaml::is_null(value));
         let given = json!(keys.0);
         let message_bytes = keys.count("messageSize", None, STAMP_BYTES as f64..=MESSAGE_BYTES_MAX);
         let content = keys.content(message_bytes.clone().unwrap_or(0));
@@ -96,7 +100,7 @@ impl Workload {
             return Err(format!("{key}: workloads have no such key"));
         }
         let minutes = |minutes: f64| Duration::from_secs_f64(minutes * 60.0);
-        let workload = Workload {
+        let mut workload = Workload {
             name: name.unwrap_or_default(),
             topics: topics?,
             partitions: partitions?,
@@ -112,7 +116,19 @@ impl Workload {
             length: minutes(length?),
             warmup: minutes(warmup?),
             given,
+            ignored: Vec::new(),
         };
+        let is_randomized = matches!(workload.content, Content::Randomized { .. });
+        for (key, has_effect) in [
+            ("payloadFile", !is_randomized),
+            ("randomBytesRatio", is_randomized),
+            ("randomizedPayloadPoolSize", is_randomized),
+            ("backlogDrainRatio", workload.backlog_bytes > 0),
+        ] {
+            if !has_effect && workload.given.get(key).is_some() {
+                workload.ignored.push(key.to_owned());
+            }
+        }
         match (workload.subscriptions, workload.consumers, workload.backlog_bytes) {
             (1.., 0, _) => Err("consumerPerSubscription: a subscription needs a consumer".to_owned()),
             (0, _, 1..) => Err("consumerBacklogSizeGB: a backlog needs a subscription".to_owned()),
@@ -121,6 +137,51 @@ impl Workload {
             }
             _ => Ok(workload),
         }
+    }
+
+    pub fn key_bytes(&self) -> usize {
+        match self.keys {
+            KeyDistributor::NoKey => 0,
+            KeyDistributor::RoundRobin | KeyDistributor::Random => KEY_BYTES,
+        }
+    }
+
+    /// The size of the first record of a batch. Later ones may have a byte or two more.
+    pub fn record_bytes(&self) -> usize {
+        payload::record_bytes(0, self.key_bytes(), self.message_bytes)
+    }
+
+    /// The length of a run whose brokers keep the rate, and drain a backlog at once.
+    pub fn planned(&self) -> Duration {
+        let bytes_per_s = self.rate * (self.message_bytes * self.subscriptions) as f64;
+        let building_s = self.backlog_bytes as f64 / bytes_per_s.max(1.0);
+        self.warmup + self.length + Duration::from_secs_f64(building_s)
+    }
+
+    pub fn to_text(&self) -> String {
+        let rate = match self.rate {
+            0.0 => "the highest rate".to_owned(),
+            rate => format!("{} records/s", number::grouped(rate as u64)),
+        };
+        let name = if self.name.is_empty() {
+            "workload"
+        } else {
+            &self.name
+        };
+        format!(
+            "{name}: {} of {}, {}, {}, {rate} of {} bytes, for {:.0} s after a warm-up of {:.0} s{}",
+            counted(self.topics, "topic"),
+            counted(self.partitions, "partition"),
+            counted(self.topics * self.producers, "producer"),
+            counted(self.topics * self.subscriptions * self.consumers, "consumer"),
+            number::grouped(self.message_bytes as u64),
+            self.length.as_secs_f64(),
+            self.warmup.as_secs_f64(),
+            match self.backlog_bytes {
+                0 => String::new(),
+                bytes => format!(" and a backlog of {}", number::bytes(bytes)),
+            }
+        )
     }
 }
 
@@ -135,7 +196,7 @@ pub fn read_payload(payload: &Path, workload: &Path, message_bytes: usize) -> Re
     let path = std::iter::once(payload.to_owned())
         .chain(beside)
         .find(|path| path.exists());
-    let bytes = std::fs::read(path.as_deref().unwrap_or(payload));
+    let bytes = input::read(path.as_deref().unwrap_or(payload), MESSAGE_BYTES_MAX as u64);
     match bytes.map_err(|error| format!("payloadFile: cannot read {}: {error}", payload.display()))? {
         bytes if bytes.len() == message_bytes => Ok(bytes),
         bytes => Err(format!(
@@ -146,31 +207,6 @@ pub fn read_payload(payload: &Path, workload: &Path, message_bytes: usize) -> Re
 }
 
 impl Keys {
-    fn parse(text: &str) -> Result<Keys, String> {
-        let (mut parser, mut keys) = (Parser::new_from_str(text), BTreeMap::new());
-        let (mut key, mut has_begun) = (None, false);
-        loop {
-            let (event, place) = parser.next_token().map_err(|error| error.to_string())?;
-            match (event, key.take()) {
-                (Event::StreamEnd, _) => return Ok(Keys(keys)),
-                (Event::StreamStart | Event::DocumentStart | Event::DocumentEnd | Event::MappingEnd, _) => {}
-                (Event::MappingStart(..), None) if !has_begun => has_begun = true,
-                (Event::Scalar(name, ..), None) if has_begun => key = Some(name),
-                (Event::Scalar(..), Some(key)) if keys.contains_key(&key) => {
-                    return Err(format!("{key}: it is there twice"));
-                }
-                (Event::Scalar(value, ..), Some(key)) => drop(keys.insert(key, value)),
-                (_, Some(key)) => return Err(format!("{key}: expected a single value")),
-                (_, None) => {
-                    return Err(format!(
-                        "line {}: expected `key: value`, in one document",
-                        place.line()
-                    ));
-                }
-            }
-        }
-    }
-
     fn number(&mut self, key: &str, default: Option<f64>, range: RangeInclusive<f64>) -> Result<f64, String> {
         let Some(text) = self.0.remove(key) else {
             return default.ok_or_else(|| format!("{key}: the key is missing"));
@@ -249,16 +285,16 @@ mod tests {
         "topics: 2\npartitionsPerTopic: 6\nmessageSize: 100\nproducersPerTopic: 1\ntestDurationMinutes: 5\n";
 
     fn with(more: &str) -> Result<Workload, String> {
-        Workload::parse(format!("{LEAST}{more}").as_bytes(), &[])
+        Workload::parse(&format!("{LEAST}{more}"), &[])
     }
 
     #[test]
     fn a_file_is_read_as_its_editor_saved_it() {
         let more = "name: \"a: b\" # why\nproducerRate: 50_000\nkeyDistributor: 'RANDOM_NANO'\npayloadFile:\n\
                     useRandomizedPayloads: True\nrandomBytesRatio: .5\nrandomizedPayloadPoolSize: 7";
-        let text = format!("\u{feff}---\n{LEAST}{more}").replace('\n', "\r\n");
+        let text = format!("---\n{LEAST}{more}").replace('\n', "\r\n");
         let changes = [("testDurationMinutes".to_owned(), "0.5".to_owned())];
-        let workload = Workload::parse(text.as_bytes(), &changes).unwrap();
+        let workload = Workload::parse(&text, &changes).unwrap();
         assert_eq!(
             (&*workload.name, workload.rate, workload.keys),
             ("a: b", 50_000.0, KeyDistributor::Random)
@@ -271,6 +307,7 @@ mod tests {
     /// A key that is silently dropped would measure another load than the file describes.
     #[test]
     fn a_refusal_names_its_key() {
+        assert_eq!(with("randomBytesRatio: 1").unwrap().ignored, ["randomBytesRatio"]);
         let refused = [
             "producerrate: 5",
             "producerRate: fast",
@@ -290,14 +327,7 @@ mod tests {
             );
             assert!(error.starts_with(key), "{lines}: {error}");
         }
-        for text in [
-            &b""[..],
-            b"- 1",
-            b"a: &a x\nb: *a",
-            b"\xff\xfet\0",
-            b"a: 1\n---\nb: 2",
-            b"a: 'b",
-        ] {
+        for text in ["", "- 1", "a: &a x\nb: *a", "a: 1\n---\nb: 2", "a: 'b"] {
             assert!(Workload::parse(text, &[]).is_err(), "{text:?}");
         }
     }
@@ -311,7 +341,7 @@ mod tests {
             .collect();
         assert!(!files.is_empty());
         for file in files {
-            let workload = Workload::parse(&std::fs::read(&file).unwrap(), &[]);
+            let workload = Workload::parse(&std::fs::read_to_string(&file).unwrap(), &[]);
             assert!(workload.is_ok(), "{}: {workload:?}", file.display());
         }
     }

@@ -1,10 +1,19 @@
 //! `ringlog bench run`: runs a workload file of the OpenMessaging Benchmark on topics of its own.
+//!
+//! `file` and `driver` read the benchmark's files, and `settings` merges the properties with the flags. `topics` and `clients` set the
+//! run up, `phases` steers it, `space` guards the disks, and `outcome` prints the result.
 
 mod clients;
+mod driver;
 mod file;
+mod outcome;
 mod phases;
 mod search;
+mod settings;
+mod space;
 mod subscription;
+mod topics;
+mod yaml;
 
 use std::path::PathBuf;
 use std::pin::pin;
@@ -17,25 +26,33 @@ use cli::output::number::{self, counted};
 use cli::target::Target;
 use cli::{CliError, output};
 use client::Cluster;
-use futures_util::future::{Either, select};
-use futures_util::{StreamExt, stream};
+use futures_util::future::{Either, join, select};
 use serde_json::json;
-use types::ErrorCode;
 
 use crate::consumer::Arrivals;
-use crate::figures::Figures;
-use crate::flags::{self, Creation, Delivery, FetchLimits, IN_FLIGHT_OF_KAFKA};
+use crate::environment::Environment;
+use crate::flags::{self, Creation};
+use crate::input;
 use crate::progress::{Intervals, Progress, Shown};
+use crate::properties::{self, Properties};
 use crate::run::Run;
-use clients::{AT_ONCE, Clients};
+use crate::setup::connected;
+use clients::Clients;
+use driver::{Driver, Inputs};
 use file::{Content, Workload};
+use outcome::Outcome;
 use phases::Backlog;
+use settings::{ClientFlags, ClientSettings};
+use space::{Estimate, SpaceGuard};
+use topics::Topics;
 
 const INTERVAL_DEFAULT: Duration = Duration::from_secs(10);
 /// Time between the setup and the first due record, so that the consumers' first fetch is already waiting.
 const START_DELAY: Duration = Duration::from_millis(200);
 /// The files of the process that are no connections of clients.
 const FILES_RESERVED: u64 = 100;
+/// Topics or connections that are set up at the same time. More would fill a broker's backlog of connections.
+const AT_ONCE: usize = 32;
 
 /// The defaults of the producers and consumers are those of Kafka's Java client.
 #[derive(Debug, Args)]
@@ -43,12 +60,16 @@ pub struct RunWorkload {
     /// The workload, a YAML file.
     #[arg(value_name = "WORKLOAD")]
     file: PathBuf,
+    /// A Kafka driver file of the OpenMessaging Benchmark, with the address, the replicas, the topic configs and the properties of the
+    /// clients. Flags take precedence.
+    #[arg(long, value_name = "FILE")]
+    driver: Option<PathBuf>,
     #[command(flatten)]
     target: Target,
     /// Replace a key of the workload, such as testDurationMinutes=0.5; can be repeated.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_pair)]
     changes: Vec<(String, String)>,
-    /// Only read the workload, and say what it would do.
+    /// Only read the files, and say what the run would do.
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
@@ -56,19 +77,12 @@ pub struct RunWorkload {
     /// Do not delete the topics after the run.
     #[arg(long)]
     keep_topics: bool,
-    /// Maximum bytes of a batch before compression (batch.size).
-    #[arg(long, value_name = "BYTES", default_value_t = 16384, value_parser = clap::value_parser!(u32).range(..=100 << 20))]
-    batch_size: u32,
-    /// How long a batch waits for more records (linger.ms).
-    #[arg(long, value_name = "MS", default_value_t = 5)]
-    linger_ms: u16,
-    /// Maximum number of unacknowledged requests per connection. Producers are idempotent with at most 5, and --acks all.
-    #[arg(long, value_name = "N", default_value_t = IN_FLIGHT_OF_KAFKA, value_parser = clap::value_parser!(u32).range(1..=100_000))]
-    in_flight: u32,
+    /// End the run when a broker's log directory has less free space [default: a tenth of its disk or 1 GB, but at most half of what is
+    /// free at the start].
+    #[arg(long, value_name = "BYTES")]
+    min_free_bytes: Option<u64>,
     #[command(flatten)]
-    delivery: Delivery,
-    #[command(flatten)]
-    limits: FetchLimits,
+    clients: ClientFlags,
     /// A process on this machine, usually the broker, whose processor time is also reported.
     #[arg(long, value_name = "PID")]
     watch_pid: Option<u32>,
@@ -76,37 +90,71 @@ pub struct RunWorkload {
     intervals: Intervals,
 }
 
+/// What the files and the flags ask for.
+struct Plan {
+    workload: Workload,
+    /// The content of `payloadFile`.
+    payload: Option<Vec<u8>>,
+    settings: ClientSettings,
+    /// The inputs that have no effect.
+    ignored: Vec<String>,
+}
+
 impl RunWorkload {
     pub fn run(mut self) -> Result<(), CliError> {
         self.intervals.interval.get_or_insert(INTERVAL_DEFAULT);
-        let path = self.file.clone();
-        let bytes = std::fs::read(&path).map_err(|source| CliError::File { path, source })?;
-        let workload = Workload::parse(&bytes, &self.changes).map_err(|why| self.refusal(why))?;
+        let (config, plan) = self.plan()?;
+        self.check_files(&plan.workload, 1)?;
+        properties::warn_of_ignored(&plan.ignored);
+        if self.dry_run {
+            let text = || format!("{}\n{}", plan.workload.to_text(), plan.settings.to_text());
+            output::emit(self.target.json, || plan.workload.given.clone(), text);
+            return Ok(());
+        }
+        connected(config, async |cluster| {
+            self.check_files(&plan.workload, cluster.brokers().len())?;
+            output::note(&plan.workload.to_text());
+            let run = Run::new(cluster.timeout(), plan.workload.subscriptions as u64);
+            let topics = Topics::new(&cluster, &run, self.keep_topics);
+            let outcome = self.measure(&cluster, &plan, &run, &topics).await;
+            topics.finish().await;
+            outcome
+        })
+    }
+
+    fn plan(&mut self) -> Result<(client::ClientConfig, Plan), CliError> {
+        let text = input::read_text(&self.file, yaml::FILE_BYTES_MAX)?;
+        let workload = Workload::parse(&text, &self.changes).map_err(|why| self.refusal(why))?;
         let payload = match &workload.content {
             Content::File(payload) => Some(file::read_payload(payload, &self.file, workload.message_bytes)),
             Content::Randomized { .. } | Content::Text => None,
         };
         let payload = payload.transpose().map_err(|why| self.refusal(why))?;
-        self.check_files(&workload, 1)?;
-        if self.dry_run {
-            output::emit(
-                self.target.json,
-                || workload.given.clone(),
-                || describe(&workload),
-            );
-            return Ok(());
-        }
-        self.target.run(async |cluster| {
-            self.check_files(&workload, cluster.brokers().len())?;
-            output::note(&describe(&workload));
-            let run = Run::new(cluster.timeout(), workload.subscriptions as u64);
-            let mut created = Vec::new();
-            let outcome = self
-                .measure(&cluster, &workload, payload, &run, &mut created)
-                .await;
-            self.clean_up(&cluster, &run, &created).await;
-            outcome
-        })
+        let mut inputs = match &self.driver {
+            Some(path) => Driver::apply(path, &self.target, &mut self.creation)?,
+            None => {
+                let (config, properties) = Properties::of_target(&self.target)?;
+                let ignored = Vec::new();
+                Inputs {
+                    config,
+                    properties,
+                    ignored,
+                }
+            }
+        };
+        let settings = self.clients.clone().settings(&mut inputs.properties)?;
+        let plan = Plan {
+            ignored: [
+                workload.ignored.clone(),
+                inputs.ignored,
+                inputs.properties.ignored(),
+            ]
+            .concat(),
+            workload,
+            payload,
+            settings,
+        };
+        Ok((inputs.config, plan))
     }
 
     fn refusal(&self, why: String) -> CliError {
@@ -133,36 +181,40 @@ impl RunWorkload {
     async fn measure(
         &self,
         cluster: &Cluster,
-        workload: &Workload,
-        payload: Option<Vec<u8>>,
+        plan: &Plan,
         run: &Rc<Run>,
-        created: &mut Vec<String>,
+        topics: &Topics<'_>,
     ) -> Result<(), CliError> {
-        let shown = if workload.subscriptions > 0 {
-            Shown::Both
-        } else {
-            Shown::Requests
+        let workload = &plan.workload;
+        let preparing = async {
+            let topics = topics.create(&self.creation, workload).await?;
+            let environment = Environment::ask(cluster, &topics[0]).await;
+            let subject = format!("{}\n{}", environment.to_text(&topics[0]), plan.settings.to_text());
+            subject.lines().for_each(output::note);
+            let guard = SpaceGuard::start(cluster, self.min_free_bytes).await;
+            let replicas = topics[0].replication_factor().unwrap_or(1);
+            guard.announce(&Estimate::of(workload, replicas, &environment));
+            let shown = match workload.subscriptions {
+                0 => Shown::Requests,
+                _ => Shown::Both,
+            };
+            let progress = Progress::start(&self.intervals, self.target.json, shown, None)?;
+            let clients = Clients::connect(cluster, plan, &topics, run).await?;
+            let settings = flags::merged([
+                flags::settings("run", cluster.bootstrap(), "send to acknowledgement"),
+                self.creation.to_json(&topics[0]),
+                environment.to_json(),
+                plan.settings.to_json(),
+                json!({"workload": workload.given, "ignored": plan.ignored}),
+            ]);
+            Ok::<_, CliError>((clients, guard, progress, settings, subject))
         };
-        let progress = Progress::start(&self.intervals, self.target.json, shown, None)?;
-        let connecting = Clients::connect(self, cluster, workload, payload, run, created);
-        let clients = match select(pin!(connecting), pin!(reactor::shutdown_signal())).await {
-            Either::Left((clients, _)) => clients?,
-            Either::Right(_) => return Err(CliError::Interrupted),
-        };
-        let (producers, arrivals) = (&clients.producers, Arrivals(run.clone()));
-        let settings = flags::merged([
-            flags::settings("run", cluster.bootstrap(), "send to acknowledgement"),
-            self.creation.to_json(&clients.first_topic),
-            self.delivery.to_json(),
-            self.limits.to_json(),
-            json!({
-                "workload": workload.given,
-                "batch_size": self.batch_size,
-                "linger_ms": self.linger_ms,
-                "in_flight": self.in_flight,
-                "is_idempotent": self.is_idempotent(),
-            }),
-        ]);
+        let (clients, guard, progress, settings, subject) =
+            match select(pin!(preparing), pin!(reactor::shutdown_signal())).await {
+                Either::Left((prepared, _)) => prepared?,
+                Either::Right(_) => return Err(CliError::Interrupted),
+            };
+        let producers = &clients.producers;
         let (start, has_backlog) = (reactor::now() + START_DELAY, workload.backlog_bytes > 0);
         run.begin(start, workload.warmup, (!has_backlog).then_some(workload.length));
         producers.set_rate(
@@ -176,115 +228,25 @@ impl RunWorkload {
         let mut backlog = Backlog::default();
         let steering = async {
             if has_backlog {
-                phases::build_and_drain(workload, &arrivals, &clients.pause, &progress, &mut backlog).await;
+                phases::build_and_drain(workload, run, &clients.pause, &progress, &mut backlog).await;
             } else if workload.rate == 0.0 {
                 phases::search_rate(producers).await;
             }
             std::future::pending::<()>().await;
         };
         let work = async {
-            select(pin!(producers.produce()), pin!(steering)).await;
-            arrivals.finish(&producers.config.schedule).await;
+            select(pin!(producers.produce()), pin!(join(steering, guard.watch(run)))).await;
+            Arrivals::finish(run, &producers.config.schedule).await;
         };
         run.supervise(&progress, self.watch_pid, work).await;
         drop(clients);
-        self.report(run, has_backlog.then_some(backlog), settings)
-            .and(progress.result())
-    }
-
-    fn report(
-        &self,
-        run: &Run,
-        backlog: Option<Backlog>,
-        settings: serde_json::Value,
-    ) -> Result<(), CliError> {
-        let produced = run.figures_of(&run.tally);
-        let consumed = (run.subscriptions > 0).then(|| run.arrivals.borrow().result(None));
-        let is_worse =
-            |consumed: &&Figures| produced.errors == 0 && (consumed.errors > 0 || produced.unsent == 0);
-        let judged = consumed.as_ref().filter(is_worse).unwrap_or(&produced);
-        let to_json = || {
-            let backlog =
-                backlog.map(|times| json!({"built_s": times.built_s, "drained_s": times.drained_s}));
-            let consumers = consumed.as_ref().map(|figures| figures.to_json());
-            let own = json!({"settings": settings, "consumers": consumers, "backlog": backlog, "failure": run.failure(judged)});
-            flags::merged([produced.to_json(), own])
+        let outcome = Outcome {
+            run,
+            backlog: has_backlog.then_some(backlog),
+            is_idempotent: plan.settings.is_idempotent,
+            settings,
+            subject,
         };
-        let to_text = || {
-            let mut lines = vec![format!(
-                "produced {}",
-                produced.to_text("send to acknowledgement")
-            )];
-            lines.extend(
-                consumed
-                    .as_ref()
-                    .map(|figures| format!("consumed {}", figures.to_text("send to arrival"))),
-            );
-            if let Some((built, drained)) = backlog.and_then(|times| times.built_s.zip(times.drained_s)) {
-                lines.push(format!(
-                    "the backlog was built in {built:.1} s, and drained in {drained:.1} s"
-                ));
-            }
-            lines.join("\n")
-        };
-        output::emit(self.target.json, to_json, to_text);
-        run.verdict(judged)
+        outcome.print(self.target.json).and(progress.result())
     }
-
-    fn is_idempotent(&self) -> bool {
-        self.delivery.acks == cli::arguments::AcksArg::All && self.in_flight <= IN_FLIGHT_OF_KAFKA
-    }
-
-    /// The groups lose their offsets with the topics, and expire. A signal, or a deletion that fails, leaves the other topics.
-    async fn clean_up(&self, cluster: &Cluster, run: &Run, topics: &[String]) {
-        let mut left = topics.len();
-        let deleting = async {
-            let deletions = topics.iter().map(async |topic| {
-                match reactor::timeout(run.timeout, cluster.delete_topic(topic)).await {
-                    Ok(Err(error)) => error.code() == Some(ErrorCode::UnknownTopicOrPartition),
-                    deleted => deleted.is_ok(),
-                }
-            });
-            let mut deletions = stream::iter(deletions).buffer_unordered(AT_ONCE);
-            while !self.keep_topics && deletions.next().await == Some(true) {
-                left -= 1;
-            }
-        };
-        select(pin!(deleting), pin!(reactor::shutdown_signal())).await;
-        if left > 0 {
-            output::note(&format!(
-                "the names of the run's topics begin with {}",
-                clients::prefix(run)
-            ));
-        }
-    }
-}
-
-fn describe(workload: &Workload) -> String {
-    let rate = match workload.rate {
-        0.0 => "the highest rate".to_owned(),
-        rate => format!("{} records/s", number::grouped(rate as u64)),
-    };
-    let name = if workload.name.is_empty() {
-        "workload"
-    } else {
-        &workload.name
-    };
-    format!(
-        "{name}: {} of {}, {}, {}, {rate} of {} bytes, for {:.0} s after a warm-up of {:.0} s{}",
-        counted(workload.topics, "topic"),
-        counted(workload.partitions, "partition"),
-        counted(workload.topics * workload.producers, "producer"),
-        counted(
-            workload.topics * workload.subscriptions * workload.consumers,
-            "consumer"
-        ),
-        number::grouped(workload.message_bytes as u64),
-        workload.length.as_secs_f64(),
-        workload.warmup.as_secs_f64(),
-        match workload.backlog_bytes {
-            0 => String::new(),
-            bytes => format!(" and a backlog of {}", number::bytes(bytes)),
-        }
-    )
 }

@@ -5,9 +5,9 @@ use std::time::Duration;
 use super::file::Workload;
 use super::search::{PERIOD, Search};
 use super::subscription::Pause;
-use crate::consumer::Arrivals;
 use crate::producer::Producers;
 use crate::progress::Progress;
+use crate::run::Run;
 
 const POLL: Duration = Duration::from_millis(20);
 /// Consumers at the end of their logs lag by the records of a moment.
@@ -25,30 +25,32 @@ pub async fn search_rate(producers: &Producers) {
     let (run, schedule, mut search) = (&producers.run, &producers.config.schedule, Search::new());
     reactor::sleep_until(run.start()).await;
     loop {
+        let began = reactor::now();
         reactor::sleep(PERIOD).await;
         let now = reactor::now();
-        let arrived = run.arrivals.borrow().all_records().checked_div(run.subscriptions);
-        let done = run.tally.borrow().all_records().min(arrived.unwrap_or(u64::MAX));
+        let backlog = run.missing().backlog.checked_div(run.subscriptions);
+        let done = run
+            .tally
+            .borrow()
+            .all_records()
+            .saturating_sub(backlog.unwrap_or(0));
         let due = schedule.records_before(schedule.bursts_before(now));
-        producers.set_rate(now, search.next_rate(due, done));
+        producers.set_rate(now, search.next_rate(due, done, now.saturating_since(began)));
     }
 }
 
 /// After the warm-up, the consumers pause until the backlog has its size, and then catch up. The workload's duration follows that.
 pub async fn build_and_drain(
     workload: &Workload,
-    arrivals: &Arrivals,
+    run: &Run,
     pause: &Pause,
     progress: &Progress,
     times: &mut Backlog,
 ) {
-    let (run, records) = (
-        &arrivals.0,
-        workload.backlog_bytes / workload.message_bytes as u64,
-    );
+    let records = workload.backlog_bytes / workload.message_bytes as u64;
     let lasted_until = async |is_reached: &dyn Fn(u64) -> bool| {
         let began = reactor::now();
-        while !is_reached(arrivals.backlog()) {
+        while !is_reached(run.missing().backlog) {
             reactor::sleep(POLL).await;
         }
         Some(reactor::now().saturating_since(began).as_secs_f64())
@@ -59,8 +61,9 @@ pub async fn build_and_drain(
     times.built_s = lasted_until(&|backlog| backlog >= records).await;
     progress.note("the backlog has its size, and the consumers continue");
     pause.set(false);
+    run.arrivals.borrow_mut().resume(reactor::now());
     let caught_up = workload.rate * run.subscriptions as f64 * CAUGHT_UP_S;
-    let rest = (arrivals.backlog() as f64 * (1.0 - workload.drain_ratio)).max(caught_up) as u64;
+    let rest = (run.missing().backlog as f64 * (1.0 - workload.drain_ratio)).max(caught_up) as u64;
     times.drained_s = lasted_until(&|backlog| backlog <= rest).await;
     progress.note("the backlog is drained");
     run.end_at(reactor::now() + workload.length);
