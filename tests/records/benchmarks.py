@@ -11,6 +11,19 @@ from tools import Tools, finished
 
 WORKLOADS = ROOT / "benches/workloads"
 BRIEF = ["--set", "warmupDurationMinutes=0", "--set", "consumerPerSubscription=1", "--interval", 0.5]
+DRIVER = """driverClass: org.example.KafkaDriver
+replicationFactor: 1
+topicConfig: |
+  ringlog.durability=page-cache
+commonConfig: |
+  bootstrap.servers={bootstrap}
+  client.id=measured
+producerConfig: |
+  acks=all
+  linger.ms=200
+  batch.size=1048576
+  ssl.key.password=hunter2
+"""
 
 
 @contextmanager
@@ -95,9 +108,43 @@ def run(t, tools, broker):
         assert figures["consumers"]["records"] == accounted(figures) > 1048, figures
         assert figures["consumers"]["max_us"] >= figures["backlog"]["built_s"] * 1e6 / 2, figures
         assert log.read_text().count("Tag=end-to-end,") == len(figures["series"]), log.read_text()
-        assert finished([RINGLOG, "bench", "report", saved, saved]).stdout.count(b"<g ") == 12
+        assert max(point["backlog"] for point in figures["consumers"]["series"]) > 0, figures
+        page = finished([RINGLOG, "bench", "report", saved, saved]).stdout.decode()
+        assert all(words in page for words in ["fsync before", "Time to drain", "Backlog, records", "\u00d71.00"]), page
         assert b"ringlog-bench-" not in tools.kcat("-L")
         assert "producerate" in tools.refusal("bench", "run", WORKLOADS / "steady.yaml", "--set", "producerate=5")
+
+    with t.case("bench run applies a driver file below its flags, names the rest, and fills batches of 1 MiB"):
+        (driver := broker.home / "driver.yaml").write_text(DRIVER.format(bootstrap=broker.bootstrap))
+        size = ["--set", "messageSize=4000", "--set", "producersPerTopic=1", "--set", "producerRate=3000", "--set", "testDurationMinutes=0.005"]
+        done = finished([RINGLOG, "bench", "run", WORKLOADS / "steady.yaml", *BRIEF, *size, "--driver", driver, "--acks", 1, "--json"])
+        settings = json.loads(done.stdout)["settings"]
+        found = [settings[key] for key in ["acks", "batch_size", "durability", "commits", "ignored"]]
+        assert found == ["1", 1048576, "page-cache", "after each fetch", ["client.id", "ssl.key.password"]], settings
+        assert settings["broker_software"].startswith("ringlog ") and settings["effective_topic_configs"]["retention.ms"] == "3600300"
+        assert b"ignores client.id" in done.stderr and b"1 replica" in done.stderr and b"hunter2" not in done.stdout + done.stderr, done
+
+    with t.case("bench names the quota that limits it"):
+        quota = ["--client-id", "ringlog-bench"]
+        tools.ringlog("quota", "set", *quota, "producer_byte_rate=1000")
+        done = finished(tools.line("bench", "produce", "--topic", "counted", "--records", 16, "--json"))
+        tools.ringlog("quota", "remove", *quota, "producer_byte_rate")
+        assert "quota" in [limit["kind"] for limit in json.loads(done.stdout)["limits"]] and b"throttled" in done.stderr, done
+
+    with t.case("bench run ends before it fills a disk, and deletes its topics"):
+        said = tools.refusal("bench", "run", WORKLOADS / "steady.yaml", *BRIEF, "--set", "producerRate=100", "--min-free-bytes", 10**18)
+        assert "must stay free" in said and b"ringlog-bench-" not in tools.kcat("-L"), said
+
+    with t.case("bench run says why it cannot delete its topics"):
+        guarded = t.broker({"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                            "allow.everyone.if.no.acl.found": "true"})
+        there = Tools(guarded.bootstrap)
+        there.ringlog("acl", "add", "--allow-principal", "User:ANONYMOUS", "--producer", "--topic", "*")
+        there.ringlog("acl", "add", "--allow-principal", "User:ANONYMOUS", "--operation", "alter", "--cluster")
+        size = ["--set", "subscriptionsPerTopic=0", "--set", "producerRate=100", "--set", "testDurationMinutes=0.002"]
+        done = finished(there.line("bench", "run", WORKLOADS / "steady.yaml", *BRIEF, *size))
+        assert b"cannot delete 1 topic" in done.stderr and b"AUTHORIZATION_FAILED" in done.stderr, done
+        guarded.stop()
 
 
 def keyed(tools, seconds, during=lambda topic: None):
@@ -112,11 +159,13 @@ def keyed(tools, seconds, during=lambda topic: None):
     assert sum(map(len, keys.values())) == figures["records"] and len(keys) == 6, figures
     assert sum(len(set(own)) for own in keys.values()) == len(set().union(*keys.values()))
     tools.ringlog("topic", "delete", topic)
+    return figures
 
 
 def with_kafka(t, kafka):
-    with t.case("bench run works against Apache Kafka"):
-        keyed(Tools(kafka.await_ready().bootstrap), 2)
+    with t.case("bench run works against Apache Kafka, and records its version and its durability"):
+        settings = keyed(Tools(kafka.await_ready().bootstrap), 2)["settings"]
+        assert settings["broker_software"].startswith("Kafka 4.") and settings["durability"] == "page-cache", settings
 
 
 def failover(t, cluster):
