@@ -6,28 +6,34 @@
 //!
 //! `schedule` says when records are due, and `payload` builds their batches. `producer` and `consumer` write and read frames
 //! themselves, because the general client would need more CPU time than the broker. `run` has the course of a run, `tally` counts,
-//! and `usage` measures CPU times. The other modules are commands.
+//! `ledger` matches each `stamp` that arrives with its acknowledgement, and `usage` measures CPU times. `properties` applies the files of
+//! clients, and `environment` and `limits` say what a result has measured. The other modules are commands.
 
 mod ceiling;
 mod connections;
 mod consume;
 mod consumer;
 mod disk;
-mod disk_files;
+mod environment;
 mod figures;
 mod first_ack;
 mod flags;
 mod groups;
+mod input;
 mod latency;
 mod leaders;
+mod ledger;
+mod limits;
 mod payload;
 mod produce;
 mod producer;
 mod progress;
+mod properties;
 mod report;
 mod run;
 mod schedule;
 mod setup;
+mod stamp;
 mod tally;
 mod transactions;
 mod usage;
@@ -61,7 +67,7 @@ enum Action {
     /// Run a server that receives and acknowledges batches without checking them, to measure the upper limit
     /// for any broker.
     Ceiling(ceiling::Ceiling),
-    /// Measure a disk without a broker: synced writes and appends, reads, small synced writes, writes to many files.
+    /// Measure a disk without a broker, name its file system, and estimate what a broker can write there.
     Disk(disk::Disk),
     /// Measure a large consumer group: the time until it is stable, heartbeats and commits.
     Groups(groups::Groups),
