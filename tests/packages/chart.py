@@ -91,7 +91,7 @@ def run(t, image, server):
         assert all(job["spec"]["containers"][0][key] == container[key] for key in ["image", "securityContext"])
         assert not job["spec"]["affinity"] and "serviceAccountName" not in job["spec"]
         sources = [source for volume in job["spec"]["volumes"] for source in volume.get("projected", {}).get("sources", [volume])]
-        assert [(source.get("secret") or source["configMap"])["optional"] for source in sources] == [True] * 4
+        assert [(source.get("secret") or source["configMap"])["optional"] for source in sources] == [True] * 5
 
     with t.case("the values of a platform team reach the objects"):
         server().call("POST", "/api/v1/namespaces", {"metadata": {"name": "platform"}})

@@ -145,6 +145,7 @@ spec:
         {{- end }}
         {{- if .Values.tls.secretName }}
         - {name: tls, mountPath: /etc/kafka/secrets, readOnly: true}
+        - {name: ringlog-trust, mountPath: /etc/ringlog/trust, readOnly: true}
         {{- end }}
         {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 8 }}{{ end }}
     {{- with .Values.extraContainers }}{{ toYaml . | nindent 4 }}{{ end }}
@@ -161,8 +162,7 @@ spec:
       secret: {secretName: {{ quote . }}, defaultMode: 288, optional: true} # 0440
     {{- end }}
     {{- with .Values.tls.secretName }}
-    - name: tls
-      {{- include "ringlog.tlsVolume" (dict "name" . "optional" false) | nindent 6 }}
+    {{- include "ringlog.tlsVolumes" (dict "name" . "optional" false) | nindent 4 }}
     {{- end }}
     {{- with .Values.extraVolumes }}{{ toYaml . | nindent 4 }}{{ end }}
 {{- end }}
@@ -197,11 +197,14 @@ securityContext: {{ .Values.containerSecurityContext | default $strict | toJson 
 {{- toJson $affinity }}
 {{- end }}
 
-{{/* A Secret may lack ca.crt. The brokers then trust the certificates in tls.crt; a later source replaces the file of an earlier one. */}}
-{{- define "ringlog.tlsVolume" -}}
-projected:
-  defaultMode: 288 # 0440
-  sources:
-    - secret: {name: {{ quote .name }}, optional: true, items: [{key: tls.crt, path: ca.crt}]}
-    - secret: {name: {{ quote .name }}, optional: {{ .optional }}}
+{{/* A Secret may lack ca.crt. The second volume then has tls.crt in its place; a later source replaces the file of an earlier one. */}}
+{{- define "ringlog.tlsVolumes" -}}
+- name: tls
+  secret: {secretName: {{ quote .name }}, defaultMode: 288, optional: {{ .optional }}} # 0440
+- name: ringlog-trust
+  projected:
+    defaultMode: 288
+    sources:
+      - secret: {name: {{ quote .name }}, optional: true, items: [{key: tls.crt, path: ca.crt}]}
+      - secret: {name: {{ quote .name }}, optional: true}
 {{- end }}

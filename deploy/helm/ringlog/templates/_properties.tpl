@@ -27,7 +27,7 @@
   "ringlog.control.tls" "required"
   "ssl.keystore.type" "PEM"
   "ssl.truststore.type" "PEM"
-  "ssl.truststore.location" "/etc/kafka/secrets/ca.crt"
+  "ssl.truststore.location" "/etc/ringlog/trust/ca.crt"
 ) }}
 {{- if .Values.tls.combinedKey }}
 {{- $_ := set $all "ssl.keystore.location" (printf "/etc/kafka/secrets/%s" .Values.tls.combinedKey) }}
@@ -106,7 +106,7 @@ config.providers.variables.class=org.apache.kafka.common.config.provider.EnvVarC
 security.protocol={{ include "ringlog.protocol" . }}
 {{- end }}
 {{- if .Values.tls.secretName }}
-ssl.ca.location=/etc/kafka/secrets/ca.crt
+ssl.ca.location=/etc/ringlog/trust/ca.crt
 {{- /* The client presents the brokers' certificate only if they ask for one. */}}
 {{- with .Values.tls.combinedKey }}
 ssl.keystore.type=PEM

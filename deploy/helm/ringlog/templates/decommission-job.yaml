@@ -98,6 +98,7 @@ spec:
             - {name: client, mountPath: /etc/ringlog/client, readOnly: true}
             {{- if .Values.tls.secretName }}
             - {name: tls, mountPath: /etc/kafka/secrets, readOnly: true}
+            - {name: ringlog-trust, mountPath: /etc/ringlog/trust, readOnly: true}
             {{- end }}
       volumes:
         - name: config
@@ -111,7 +112,6 @@ spec:
               - {path: client.properties, fieldRef: {fieldPath: "metadata.annotations['ringlog/client-properties']"}}
           {{- end }}
         {{- with .Values.tls.secretName }}
-        - name: tls
-          {{- include "ringlog.tlsVolume" (dict "name" . "optional" true) | nindent 10 }}
+        {{- include "ringlog.tlsVolumes" (dict "name" . "optional" true) | nindent 8 }}
         {{- end }}
 {{- end }}
