@@ -116,7 +116,7 @@ async fn software(cluster: &Cluster) -> Option<String> {
                 .map(|broker| broker.report.version.clone());
             Some(format!("ringlog {}", distinct(versions)))
         }
-        Err(AskError::NoActivity) => {
+        Err(AskError::NotShown(_)) => {
             let features = cluster.versions().await.ok()?.supported_features;
             let metadata = features
                 .iter()
