@@ -88,7 +88,7 @@ impl Controller {
             if has_failed && predecessor.is_some_and(|broker| broker.is_active()) {
                 context.liveness.fenced_for_failure(now, id);
             }
-            context.liveness.registered(context.now, id);
+            context.liveness.registered(id, predecessor.map(|_| context.now));
         }
         Ok(Decision {
             response: Response::RegisterBroker(RegisteredBroker { broker_epoch }),

@@ -343,12 +343,12 @@ impl Controller {
         &self,
         image: &ClusterImage,
         broken_links: BTreeSet<Link>,
-        just_started: &BTreeSet<BrokerId>,
+        just_restarted: &BTreeSet<BrokerId>,
     ) -> (Vec<Record>, bool) {
         self.with_election_configs(image, |mut configs| {
             configs.broken_links = broken_links;
             let changes = partitions(image).filter_map(|found| {
-                let must_wait = |leader: BrokerId| just_started.contains(&leader);
+                let must_wait = |leader: BrokerId| just_restarted.contains(&leader);
                 if !configs.has_better_leader(found) || configs.preferred_leader(found).is_some_and(must_wait)
                 {
                     return None;

@@ -64,8 +64,8 @@ struct Broker {
     is_fencing: bool,
     flaps: Flaps,
     unread: UnreadChanges,
-    /// When its process has registered with this controller.
-    registered_at: Option<Instant>,
+    /// When a new process has replaced its registration at this controller.
+    restarted_at: Option<Instant>,
 }
 
 impl Default for Broker {
@@ -77,7 +77,7 @@ impl Default for Broker {
             is_fencing: false,
             flaps: Flaps::default(),
             unread: UnreadChanges::default(),
-            registered_at: None,
+            restarted_at: None,
         }
     }
 }
@@ -498,20 +498,20 @@ impl Liveness {
     }
 
     /// A new process of the broker has registered.
-    pub(super) fn registered(&mut self, now: Instant, broker: BrokerId) {
+    pub(super) fn registered(&mut self, broker: BrokerId, restarted_at: Option<Instant>) {
         self.fenced_on_request(broker);
         self.outage.remove(&broker);
         let state = self.brokers.entry(broker).or_default();
         state.metadata_offset = Offset(-1);
-        state.registered_at = Some(now);
+        state.restarted_at = restarted_at;
     }
 
     /// The brokers to which no leaders return yet. A new process may have another address, as a pod does, and Kubernetes' DNS and the JVM
     /// each cache the former one for 30 s. An operator who has set a shorter interval wants the leaders back sooner.
-    pub(super) fn just_started(&self, now: Instant) -> BTreeSet<BrokerId> {
+    pub(super) fn just_restarted(&self, now: Instant) -> BTreeSet<BrokerId> {
         const ADDRESS_CACHES: Duration = Duration::from_secs(60);
         let delay = ADDRESS_CACHES.min(self.leader_balance.interval.unwrap_or_default());
-        let is_new = |state: &Broker| state.registered_at.is_some_and(|at| now < at + delay);
+        let is_new = |state: &Broker| state.restarted_at.is_some_and(|at| now < at + delay);
         let brokers = self.brokers.iter().filter(|(_, state)| is_new(state));
         brokers.map(|(id, _)| *id).lean_collect()
     }

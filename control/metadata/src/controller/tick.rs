@@ -52,9 +52,9 @@ impl Controller {
             }
         }
         if records.is_empty() && context.liveness.leader_balance().is_due(now) {
-            let just_started = context.liveness.just_started(now);
+            let just_restarted = context.liveness.just_restarted(now);
             let (elections, is_all) =
-                self.elect_preferred_leaders(image, context.broken_links(), &just_started);
+                self.elect_preferred_leaders(image, context.broken_links(), &just_restarted);
             if !elections.is_empty() {
                 tracing::info!(
                     partitions = elections.len(),
