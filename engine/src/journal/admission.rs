@@ -22,6 +22,9 @@ const BASE_BYTES: u64 = 4 << 20;
 const SHARD_BASE_BYTES_MIN: u64 = 1 << 20;
 /// A connection that is at most so many bytes ahead of the others does not wait.
 const LIGHT_BYTES: u64 = 16 << 10;
+/// So many bytes of light connections pass until the next batch is durable. Every new connection is light, and its batch keeps a whole
+/// receive buffer alive. So clients that reconnect while the disk hangs would hold many times the backlog's limit.
+const LIGHT_BYTES_PER_COMMIT: u64 = 256 << 10;
 
 #[derive(Debug)]
 pub(super) struct Admission {
@@ -43,6 +46,8 @@ pub(super) struct Admission {
     /// The start of the last admitted turn. Turns are counted in bytes.
     clock: u64,
     waiter_count: usize,
+    /// The bytes of light connections that have passed since a batch last became durable.
+    light_bytes: u64,
 }
 
 #[derive(Debug, Default)]
@@ -81,6 +86,7 @@ impl Admission {
             turns: BinaryHeap::new(),
             clock: 0,
             waiter_count: 0,
+            light_bytes: 0,
         }
     }
 
@@ -117,6 +123,7 @@ impl Admission {
         self.backlog_bytes -= bytes;
         self.recent_bytes += bytes;
         if !self.lanes.is_empty() {
+            self.light_bytes = 0;
             self.admit(now);
         }
     }
@@ -137,7 +144,11 @@ impl Admission {
         let end = lane.end.max(self.clock) + bytes;
         lane.end = end;
         let is_light = lane.waiters.is_empty() && end <= self.clock + LIGHT_BYTES;
-        if is_light && self.backlog_bytes < self.backlog_bytes_max {
+        if is_light
+            && self.light_bytes < LIGHT_BYTES_PER_COMMIT
+            && self.backlog_bytes < self.backlog_bytes_max
+        {
+            self.light_bytes += bytes;
             return None;
         }
         lane.waiters.push_back(Waiter {
@@ -342,7 +353,10 @@ mod tests {
         let passed_count = (0..4_000)
             .filter(|connection| shard.offer(*connection, 16 << 10))
             .count();
-        assert_eq!(passed_count as u64, 32 * MIB / (16 << 10));
+        assert_eq!(
+            passed_count as u64,
+            (BASE_BYTES + LIGHT_BYTES_PER_COMMIT) / (16 << 10)
+        );
     }
 
     /// Breaks in production: after a request was dropped in the queue, its connection waits for ever.
