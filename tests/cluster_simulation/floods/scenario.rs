@@ -1,7 +1,8 @@
 //! One flood after the other meets disks that hang. The whole heap is measured, so the rule covers queues that no test knows.
 //!
 //! A hung disk is slower than any load, and lets no cache fill up. So each bounded queue is soon full, and the memory then stays the same.
-//! It is measured after t, 2t and 4t. An unbounded queue grows in both intervals, even if it grows by doubling.
+//! It is measured after t, 2t and 4t. An unbounded queue grows in both intervals, even if it grows by doubling. A flood that must
+//! reconnect for each batch fills its queue later, so a heap that grows is also measured after 8t and 16t.
 //! `STACKS="name of the flood" FIRST_SEED=n SEEDS=1` prints the code that allocates. The trace of `SEED=n` would count as growth.
 
 use std::time::Duration;
@@ -66,11 +67,10 @@ impl Scenario for Floods {
         })?;
         for (name, flood) in floods {
             let bytes = measure(cluster, name, &flood)?;
-            let growth_max = GROWTH_PER_BROKER_MAX * cluster.brokers.len() as i64;
-            if bytes[1] - bytes[0] > growth_max && bytes[2] - bytes[1] > growth_max {
+            if keeps_growing(cluster, &bytes) {
                 return Err(Violation {
                     invariant: BOUNDED_QUEUES,
-                    text: format!("{name}: the heap has {bytes:?} bytes after t, 2t and 4t"),
+                    text: format!("{name}: the heap has {bytes:?} bytes after t, 2t, 4t, 8t and 16t"),
                 });
             }
             steps::check_writes(cluster)?;
@@ -107,17 +107,27 @@ fn floods(leaders: &Leaders) -> Vec<(&'static str, Flood)> {
     ]
 }
 
-/// Floods each broker. Returns the size of the heap after t, 2t and 4t.
-fn measure(cluster: &mut Cluster, name: &str, flood: &Flood) -> Result<[i64; 3], Violation> {
+/// Whether the heap has grown in both of the last two intervals. So it may have, until it was measured three times.
+fn keeps_growing(cluster: &Cluster, bytes: &[i64]) -> bool {
+    let growth_max = GROWTH_PER_BROKER_MAX * cluster.brokers.len() as i64;
+    bytes
+        .last_chunk()
+        .is_none_or(|[first, second, third]| second - first > growth_max && third - second > growth_max)
+}
+
+/// Floods each broker. Returns the size of the heap at each measurement.
+fn measure(cluster: &mut Cluster, name: &str, flood: &Flood) -> Result<Vec<i64>, Violation> {
     set_delay(cluster, Duration::MAX);
     let clients = Vec::from_iter(cluster.addresses().into_iter().map(|broker| {
         let name = format!("flood-{}-{}", broker.ip(), cluster.world.polls());
         cluster.start_client(&name, flood.clone().run(broker))
     }));
-    let mut bytes = [0; 3];
-    for (bytes, factor) in bytes.iter_mut().zip([1, 1, 2]) {
-        steps::step(cluster, FILL_TIME * factor)?;
-        *bytes = heap::bytes_without_disks(cluster) + heap::direct_bytes();
+    let mut bytes = Vec::new();
+    for factor in [1, 1, 2, 4, 8] {
+        if keeps_growing(cluster, &bytes) {
+            steps::step(cluster, FILL_TIME * factor)?;
+            bytes.push(heap::bytes_without_disks(cluster) + heap::direct_bytes());
+        }
     }
     if std::env::var("STACKS").is_ok_and(|wanted| wanted == name) {
         heap::print_stacks(|| steps::step(cluster, FILL_TIME))?;
