@@ -46,9 +46,10 @@ def run(t, store):
         assert "REMOTE-BYTES" in shell.text(f"topic describe {TOPIC}")
         wait_until(lambda: sample(broker, "remote_size_bytes") == uploaded(), "the size in the metrics")
         assert sample(broker, "remote_writable") == 1 and sample(broker, "remote_copy_bytes_total") >= uploaded()
-        assert "Tiered storage" in broker.http(f"/console/topic?name={TOPIC}")[1]
+        # A page leaves out what a busy broker does not answer in time.
+        wait_until(lambda: "Tiered storage" in broker.http(f"/console/topic?name={TOPIC}")[1], "the tiers on the topic's page")
         assert "Tiered storage" not in broker.http("/console/topic?name=plain")[1]
-        assert "In the bucket" in broker.http("/console/")[1]
+        wait_until(lambda: "In the bucket" in broker.http("/console/")[1], "the bucket on the front page")
         assert reasons() == {} and broker.http("/health") == (200, "ok\n")
 
     with t.case("uploads that fail show with their cause, until they have caught up"):

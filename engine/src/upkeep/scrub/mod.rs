@@ -217,6 +217,15 @@ impl Log {
             }
             log_changes(&state.partition, base_offset, &known, &found, job.first_damage);
             let counts = (missing(&found, &known), missing(&known, &found));
+            // Bytes that were read ahead may still have the damage. They belong to the open file, which this closes.
+            let closed_bytes = state
+                .segments
+                .closed()
+                .get(&base_offset)
+                .map(|segment| segment.size_bytes);
+            if let Some(size_bytes) = closed_bytes.filter(|_| counts.1 > 0) {
+                state.segments.note_rewritten(base_offset, size_bytes);
+            }
             if found.is_empty() {
                 state.compaction.resume(base_offset..=base_offset);
             }
