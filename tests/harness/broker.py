@@ -140,7 +140,8 @@ class Broker:
 
     def await_ready(self, marker=None):
         marker = marker or ("Kafka Server started" if self.target == "kafka" else READY)
-        while time.monotonic() - self._began < READY_SECONDS:
+        # A suite may start a broker long before it needs it.
+        while marker in self.output(self._seen) or time.monotonic() - self._began < READY_SECONDS:
             if self.process.poll() is not None:
                 raise StartFailed(f"{self.name} ended with {self.process.returncode}:\n{self.tail(self._seen)}")
             if marker in self.output(self._seen):
