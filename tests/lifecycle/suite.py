@@ -142,7 +142,7 @@ def run(t):
         produce(broker, "measured", 1, "line ")
         with Wire(broker.address) as wire:
             assert wire.fetch("kept", 0, 10**9)[0] != 0
-        _, text = broker.http("/metrics")
+            _, text = broker.http("/metrics")  # only an open connection counts for its software
         samples = exposition.read(text)
         # these metrics exist only in a cluster
         elsewhere = {"ringlog_quorum_voters", "ringlog_quorum_voters_answering", "ringlog_follower_lag_records", "ringlog_follower_lag_seconds"}
@@ -150,6 +150,7 @@ def run(t):
         # these with quotas, with TLS, and with tokens of an issuer
         elsewhere |= {"ringlog_client_throttle_seconds_total", "ringlog_certificate_reloads_refused_total", "ringlog_certificates_expired",
                       "ringlog_certificate_expiry_timestamp_seconds", "ringlog_token_issuer_keys", "ringlog_token_issuer_reads_failed_total"}
+        elsewhere.add("ringlog_group_lag_seconds")  # it waits for a sample: see tests/commands
         # and these with share groups, a bucket, the schema registry, a link, a running balancer, or racks
         optional = ("ringlog_share_group_", "ringlog_remote_", "ringlog_schema_registry_", "ringlog_mirror_", "ringlog_balance_",
                     "ringlog_decommission_", "ringlog_rack_loss_")
