@@ -72,7 +72,7 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 52] = [
+static SCENARIOS: [Entry; 53] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<follower_stream::FollowerStream>(),
@@ -83,6 +83,7 @@ static SCENARIOS: [Entry; 52] = [
     Entry::of::<abandoned_shares::AbandonedShares>(),
     Entry::of::<checkpoint::Checkpoint>(),
     Entry::of::<costs::SlowDirectory>(),
+    Entry::of::<costs::DirectoryMoves>(),
     Entry::of::<costs::BusyNeighbour>(),
     Entry::of::<costs::ReturningFollower>(),
     Entry::of::<costs::DistantReplicas>(),

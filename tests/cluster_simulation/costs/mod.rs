@@ -1,6 +1,7 @@
 //! A request costs what it touches: neither further shards nor a slow neighbour make it more expensive.
 
 mod busy_neighbour;
+mod directory_moves;
 mod distant_replicas;
 mod many_shards;
 mod returning_follower;
@@ -8,6 +9,7 @@ mod scrape;
 mod slow_directory;
 
 pub use busy_neighbour::BusyNeighbour;
+pub use directory_moves::DirectoryMoves;
 pub use distant_replicas::DistantReplicas;
 pub use many_shards::ManyShards;
 pub use returning_follower::ReturningFollower;

@@ -66,6 +66,7 @@ const ROUND: &[(&str, u64)] = &[
     ("first-requests", 5),
     ("abandoned-shares", 2),
     ("slow-directory", 3),
+    ("directory-moves", 3),
     ("distant-replicas", 4),
     ("ordinary-day", 3),
     ("leader-changes", 3),

@@ -3,7 +3,7 @@
 //! | step | state after a crash | at the next start |
 //! |---|---|---|
 //! | copy closed segments to `*-future` in the new directory, in rounds and at a limited rate, until little is left | a part of the copy | the copy is removed; the partition is in the old directory |
-//! | make new requests wait; close the log; copy and sync the rest | a complete copy, still named `*-future` | the same |
+//! | make new requests wait; finish those in flight; close the log; copy and sync the rest | a complete copy, still named `*-future` | the same |
 //! | add the partition to the new directory's checkpoints; rename the copy | two equal directories | the one named by the metadata is used, the other is renamed |
 //! | delete the original | the copy; on a full disk also a disowned or empty original | the copy is used |
 //! | tell the controller the new directory | | the copy is used |
@@ -360,14 +360,7 @@ async fn swap(
     future: &Path,
 ) -> Result<(), MoveError> {
     shard.coordinators.unload(&partition.topic, key.partition);
-    let give_up = reactor::now() + RELEASE_TIMEOUT;
-    while Rc::strong_count(partition) > 1 {
-        partition.wake_waiters();
-        if reactor::now() > give_up {
-            return Err(MoveError::InUse);
-        }
-        reactor::sleep(RELEASE_CHECK_EVERY).await;
-    }
+    drain(queue, partition).await?;
     // The last user may have been a truncation.
     moving.check()?;
     partition.log.close().await?;
@@ -407,6 +400,22 @@ async fn swap(
         assign(shard, key, moving.to).await;
     }
     Ok(())
+}
+
+/// Waits until no request in flight holds the partition. Followers go on fetching, because producers wait for them.
+async fn drain(queue: &OpenQueue, partition: &Rc<Partition>) -> Result<(), MoveError> {
+    let give_up = reactor::now() + RELEASE_TIMEOUT;
+    let is_in_use = || Rc::strong_count(partition) > 1;
+    queue.draining.replace(Rc::downgrade(partition));
+    while is_in_use() && reactor::now() <= give_up {
+        partition.wake_waiters();
+        reactor::sleep(RELEASE_CHECK_EVERY).await;
+    }
+    queue.draining.take();
+    match is_in_use() {
+        true => Err(MoveError::InUse),
+        false => Ok(()),
+    }
 }
 
 /// Tells the controller the new directory. If this fails, the next start still finds the partition.

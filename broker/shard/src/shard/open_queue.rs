@@ -10,7 +10,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::task::{Context, Poll, Waker};
 
 use node::log_dirs::ClosedPartition;
@@ -23,6 +23,8 @@ use crate::partition::Partition;
 pub struct OpenQueue {
     /// The log's directory and last state, while no open log can tell them.
     pub closed: RefCell<ClosedPartition>,
+    /// The partition that is about to close, while requests in flight may still hold it.
+    pub draining: RefCell<Weak<Partition>>,
     waiting: RefCell<BTreeMap<u64, Option<Waker>>>,
     next_ticket: Cell<u64>,
     state: RefCell<State>,
@@ -40,6 +42,7 @@ impl OpenQueue {
     pub fn new(closed: ClosedPartition) -> Rc<OpenQueue> {
         Rc::new(OpenQueue {
             closed: RefCell::new(closed),
+            draining: RefCell::default(),
             waiting: RefCell::default(),
             next_ticket: Cell::new(0),
             state: RefCell::new(State::Pending),
@@ -69,6 +72,13 @@ impl OpenQueue {
             State::Open(partition) => Some(partition.clone()),
             State::Pending | State::Refused(_) => None,
         }
+    }
+
+    /// The draining partition, while it leads and its followers lack records. Producers with `acks=all` hold it until then.
+    pub fn replicating(&self) -> Option<Rc<Partition>> {
+        let partition = self.draining.borrow().upgrade()?;
+        (partition.leads() && partition.log.high_watermark() < partition.log.end_offset())
+            .then_some(partition)
     }
 
     pub fn open(&self, partition: Rc<Partition>) {

@@ -163,9 +163,12 @@ impl Partitions {
         self.is_stopping.get()
     }
 
-    /// The partition if its log is open. Only for inspection: this does not count as use.
+    /// The partition if its log is open. Only for inspection and replication: this does not count as use.
     pub fn opened(&self, key: &TopicIdPartition) -> Option<Rc<Partition>> {
-        self.slots.borrow().get(key).and_then(Slot::opened)
+        match self.slots.borrow().get(key)? {
+            Slot::Queued(queue) => queue.opened().or_else(|| queue.replicating()),
+            slot => slot.opened(),
+        }
     }
 
     pub fn opened_keys(&self) -> Vec<TopicIdPartition> {
