@@ -1,9 +1,11 @@
 use std::os::unix::fs::FileExt;
+use std::time::Duration;
 
 use engine::batch::Batches;
 use engine::log::{CleanupPolicy, Log, LogConfig, ReadError};
 use engine::recovery::OpenState;
 use engine::upkeep::{ScrubRules, Scrubbed};
+use reactor::{File, OpenMode, Outgoing};
 use types::{Offset, Timestamp};
 
 use crate::support::*;
@@ -12,6 +14,9 @@ const RULES: ScrubRules = ScrubRules {
     interval_ms: 1000,
     bytes_per_second: 0.0,
 };
+
+/// If a read takes longer, the test only proves less.
+const READ_AHEAD_TIME: Duration = Duration::from_millis(50);
 
 async fn scrub(log: &Log, now: i64) -> Scrubbed {
     log.scrub(Timestamp(now), RULES).await.expect("a scrub")
@@ -244,6 +249,50 @@ fn a_quarantine_is_lifted_when_the_range_is_good_again() {
         assert_eq!((scrubbed.ranges_found, scrubbed.ranges_lifted), (0, 1));
         assert!(!fixture.names().contains(&quarantine));
         assert!(check_reads(&log, &written).is_empty());
+        log.close().await.unwrap();
+    });
+}
+
+/// The batch at `offset` as a connection sends it, which reads ahead of bytes that are not in the page cache.
+async fn sent(log: &Log, offset: Offset) -> Vec<u8> {
+    let mut outgoing = Outgoing::new(log.read(offset, 1, log.end_offset(), true).unwrap().pieces);
+    let (mut bytes, mut room) = (Vec::new(), Vec::new());
+    while !outgoing.is_empty() {
+        let passed = outgoing.pass_next(usize::MAX, &mut room, |slices| {
+            bytes.extend(slices.iter().flat_map(|slice| slice.iter()));
+            Ok(())
+        });
+        passed.await.unwrap();
+    }
+    bytes
+}
+
+/// Breaks in production: an operator restores a damaged segment, and the next consumer still gets the damage.
+#[test]
+fn a_lifted_quarantine_drops_what_was_read_ahead() {
+    run(async {
+        let fixture = Fixture::new();
+        let log = filled(&fixture, small_config()).await;
+        let name = segments(&fixture)[1].clone();
+        let intact = std::fs::read(fixture.path(&name)).unwrap();
+        let batches = Vec::from_iter(Batches::new(&intact).map(Result::unwrap));
+        let damaged = batches[0].size_bytes()..batches[0].size_bytes() + batches[1].size_bytes();
+        let bit = 8 * damaged.end as u64 - 16;
+        flip(&fixture, &name, bit);
+        assert_eq!(scrub(&log, NOW.0).await.ranges_found, 1);
+
+        let before = log.read(batches[0].base_offset(), 1, log.end_offset(), true);
+        let mut before = Outgoing::new(before.unwrap().pieces);
+        let file = File::open(&fixture.path(&name), OpenMode::Read).unwrap();
+        file.sync_data_blocking().unwrap();
+        file.drop_cached();
+        let mut room = Vec::new();
+        before.pass_next(usize::MAX, &mut room, |_| Ok(())).await.unwrap();
+        reactor::sleep(READ_AHEAD_TIME).await;
+
+        flip(&fixture, &name, bit);
+        assert_eq!(scrub(&log, NOW.0 + 1000).await.ranges_lifted, 1);
+        assert_eq!(sent(&log, batches[1].base_offset()).await, intact[damaged]);
         log.close().await.unwrap();
     });
 }
