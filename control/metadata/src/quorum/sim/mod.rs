@@ -3,6 +3,7 @@
 
 mod check;
 mod founding;
+mod lab;
 mod node;
 mod regressions;
 mod returned_voter;
