@@ -4,14 +4,13 @@ import json
 import resource
 import secrets
 import shutil
-import subprocess
 from pathlib import Path
 
 from certificates import Certificates
+from isolation import Isolation
 from suite import CACHE, command, wait_until
 
 NODE, PODS, SERVICES = "10.77.0.1", "10.78.0.0/20", "10.79.0.0/20"
-NAMESPACES = ["--mount", "--net", "--pid", "--uts", "--ipc", "--cgroup"]
 ENVIRONMENT = ["env", "-i", "PATH=/opt/kubernetes/bin:/usr/sbin:/usr/bin", "HOME=/lab"]
 # No provisioner runs, and a released volume is not used again.
 VOLUMES = 40
@@ -60,17 +59,13 @@ class Lab:
             (self.files / name).write_text(text)
         self._write_config("default")
         self.groups, mounts = make_groups(home.name)
-        line = [*joining(self.groups), *ENVIRONMENT, f"NODE_ADDRESS={NODE}", f"SERVICE_NETWORK={SERVICES}", "unshare", *NAMESPACES, "--fork",
-                # A control group with processes cannot pass its controllers on to those of pods.
-                *joining([group / "node" for group in self.groups]), "bash", Path(__file__).with_name("node.sh"), CACHE / "kubelet/root", mounts]
-        with open(self.files / "logs/init.txt", "wb") as log:
-            self.process = subprocess.Popen(line, cwd=self.folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
+        init = ["env", f"NODE_ADDRESS={NODE}", f"SERVICE_NETWORK={SERVICES}", "bash", Path(__file__).with_name("node.sh"),
+                CACHE / "kubelet/root", mounts]
+        self.isolation = Isolation(init, groups=self.groups, leaf="node", environment=ENVIRONMENT, folder=self.folder,
+                                   log=self.files / "logs/init.txt")
 
     def ready(self):
-        assert self.process.stdout.readline() == b"isolated\n", (self.files / "logs/init.txt").read_text()
-        for group in self.groups:
-            (group / "node/cgroup.procs").write_text(str(self.process.pid))
-        self.init = int(command(["pgrep", "-P", self.process.pid])[1])
+        self.isolation.wait()
         self._start("containerd --config containerd.toml", "etcd --data-dir /run/etcd --unsafe-no-fsync",
                     f"kube-apiserver --etcd-servers=http://127.0.0.1:2379 --advertise-address={NODE} --service-cluster-ip-range={SERVICES} "
                     "--tls-cert-file=api.pem --tls-private-key-file=api.key --token-auth-file=tokens.csv --service-account-issuer=lab "
@@ -126,8 +121,7 @@ class Lab:
 
     def try_run(self, script, namespace="default", input=None):
         """Returns the exit code, the standard output and the errors."""
-        enter = [*joining([group / "node" for group in self.groups]), "nsenter", f"--target={self.init}", *NAMESPACES, *ENVIRONMENT]
-        line = [*enter, f"KUBECONFIG=/lab/{namespace}.config", "bash", "-ec", f"cd /lab; {script}"]
+        line = [*self.isolation.entering(), f"KUBECONFIG=/lab/{namespace}.config", "bash", "-ec", f"cd /lab; {script}"]
         return command(line, input=input and json.dumps(input).encode(), timeout=900, check=False)
 
     def run(self, script, namespace="default", input=None):
@@ -140,11 +134,11 @@ class Lab:
 
     def as_client(self, line):
         """The command line of a program of this machine that uses the lab's network and name server."""
-        return ["nsenter", f"--target={self.init}", "--net", "unshare", "--mount", "sh", "-ec",
+        return ["nsenter", f"--target={self.isolation.init}", "--net", "unshare", "--mount", "sh", "-ec",
                 'mount --bind "$0" /etc/resolv.conf; exec "$@"', self.files / "resolv.conf", *line]
 
     def close(self):
-        self.process.communicate()
+        self.isolation.close()
         for group in self.groups:
             wait_until(lambda group=group: command(["find", group, "-depth", "-type", "d", "-delete"], check=False)[0] == 0, "the end of the pods")
         for name in ["logs", "pods-logs"]:
@@ -167,8 +161,3 @@ def make_groups(name):
             for setting in ["cpuset.cpus", "cpuset.mems"] if "cpuset" in options else []:
                 (group / setting).write_text((group.parent / setting).read_text())
     return groups, mounts
-
-
-def joining(groups):
-    """The start of a command line that runs in these control groups."""
-    return ["sh", "-ec", "".join(f"echo 0 >{group}/cgroup.procs; " for group in groups) + 'exec "$@"', "sh"]

@@ -1,13 +1,12 @@
 """Docker and Podman in namespaces of their own. They see neither this machine's files nor its network, so they can pull nothing."""
 
 import shutil
-import subprocess
 from pathlib import Path
 
+from isolation import Isolation
 from suite import CACHE, command, wait_until
 
 ENVIRONMENT = ["env", "-i", "PATH=/usr/local/bin:/usr/sbin:/usr/bin", "HOME=/root"]
-NAMESPACES = ["--mount", "--net", "--pid", "--uts", "--ipc", "--cgroup"]
 # The first process. It ends when the suite closes its input or dies, and the kernel then kills the others and removes the mounts.
 INIT = """
 mkdir upper work root docker containers
@@ -42,31 +41,20 @@ class Engines:
         self.folder.mkdir()
         self.group = Path(command(["findmnt", "-nft", "cgroup2", "-o", "TARGET"])[1].strip()) / home.name
         (self.group / "engines").mkdir(parents=True)
-        line = [*joining(self.group), *ENVIRONMENT, "unshare", *NAMESPACES, "--fork",
-                # A control group with processes cannot pass its controllers on to those of containers.
-                *joining(self.group / "engines"), "bash", "-ec", INIT, "init", CACHE / "engines/root", share]
-        with open(self.log, "wb") as log:
-            self.process = subprocess.Popen(line, cwd=self.folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
+        self.isolation = Isolation(["bash", "-ec", INIT, "init", CACHE / "engines/root", share], groups=[self.group], leaf="engines",
+                                   environment=ENVIRONMENT, folder=self.folder, log=self.log)
 
     def ready(self):
-        assert self.process.stdout.readline() == b"isolated\n", self.log.read_text()
-        (self.group / "engines/cgroup.procs").write_text(str(self.process.pid))
-        self.init = int(command(["pgrep", "-P", self.process.pid])[1])
+        self.isolation.wait()
         wait_until(lambda: self.run("docker info >/dev/null && echo up || true"), "Docker", every=1)
         return self
 
     def run(self, script):
         """Returns the standard output."""
-        enter = [*joining(self.group / "engines"), "nsenter", f"--target={self.init}", *NAMESPACES, *ENVIRONMENT]
-        return command([*enter, "bash", "-ec", f"cd /share; {script}"], timeout=300)[1].strip()
+        return command([*self.isolation.entering(), "bash", "-ec", f"cd /share; {script}"], timeout=300)[1].strip()
 
     def close(self):
-        self.process.communicate()
+        self.isolation.close()
         wait_until(lambda: "populated 0" in (self.group / "cgroup.events").read_text(), "the end of the containers")
         command(["find", self.group, "-depth", "-type", "d", "-delete"])
         shutil.rmtree(self.folder)
-
-
-def joining(group):
-    """The start of a command line that runs in a control group."""
-    return ["sh", "-ec", 'echo 0 >"$0/cgroup.procs"; exec "$@"', group]
