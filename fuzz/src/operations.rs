@@ -13,7 +13,7 @@ use crate::choices::Choices;
 const STEPS_MAX: usize = 60;
 
 /// Runs the operations that `data` selects. The lower four bits of a step's byte choose the operation, and the upper four the shard.
-/// Those of the first byte also give the number of shards.
+/// The upper four bits of the first byte also give the number of shards.
 ///
 /// # Panics
 /// If a log and its model differ.

@@ -42,13 +42,7 @@ impl Health {
         }
         match verdict.status {
             Status::Healthy => Ok(()),
-            status => {
-                // The verdict decides the exit code, also if its reader has gone.
-                if let Err(error) = output::result() {
-                    output::end(&error);
-                }
-                Err(CliError::Unhealthy(status))
-            }
+            status => Err(unhealthy(status)),
         }
     }
 
@@ -127,6 +121,14 @@ impl Health {
         }
         view
     }
+}
+
+/// The status decides the exit code, also if the reader of the output has gone.
+pub(super) fn unhealthy(status: Status) -> CliError {
+    if let Err(error) = output::result() {
+        output::end(&error);
+    }
+    CliError::Unhealthy(status)
 }
 
 pub(super) fn explain(view: &mut View, subjects: &[String], action: &str) {

@@ -6,7 +6,7 @@ use clap::Args;
 use client::{Status, StopCheck};
 use operations::duration::parse_interval;
 
-use super::health::explain;
+use super::health::{explain, unhealthy};
 use crate::CliError;
 use crate::output::{self, Style, View};
 use crate::target::{Target, on_reactor};
@@ -40,11 +40,7 @@ impl MayStop {
         if check.may_stop() {
             return Ok(());
         }
-        // The result decides the exit code, also if its reader has gone.
-        if let Err(error) = output::result() {
-            output::end(&error);
-        }
-        Err(CliError::Unhealthy(match check.should_wait() {
+        Err(unhealthy(match check.should_wait() {
             true => Status::Degraded,
             false => Status::Unavailable,
         }))

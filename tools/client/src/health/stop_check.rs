@@ -28,7 +28,7 @@ pub struct StopCost {
     pub action: &'static str,
 }
 
-/// What a stop takes from a partition. The worse loss is the greater one.
+/// The harm of a stop to one partition, from the least to the worst.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Loss {
     Nothing,
@@ -160,7 +160,7 @@ fn is_serving(seen: &Observation, broker: i32) -> bool {
     seen.live_brokers.contains(&broker) && !seen.is_unreachable(broker)
 }
 
-/// What the partition would lose, and whether it would lose less with all replicas in sync.
+/// Returns the partition's loss, and whether that would be less with all replicas in sync.
 fn partition_loss(seen: &Observation, nodes: &[i32], topic: &Topic, partition: &Partition) -> (Loss, bool) {
     let minimum = seen.min_insync_replicas.get(&topic.name).copied().unwrap_or(1);
     let required = seen.added_replicas.required(topic, partition, minimum);
@@ -237,8 +237,13 @@ mod tests {
         };
         change(&mut seen);
         let costs = StopCheck::of(&seen, nodes).costs.into_iter();
-        let costs =
-            costs.map(|cost| format!("{}{}", cost.code, if cost.is_temporary { " for now" } else { "" }));
+        let costs = costs.map(|cost| {
+            format!(
+                "{}{}",
+                cost.code,
+                if cost.is_temporary { " (temporary)" } else { "" }
+            )
+        });
         costs.collect::<Vec<_>>().join(", ")
     }
 
@@ -249,8 +254,8 @@ mod tests {
     fn a_stop_costs_the_partitions_that_need_the_broker() {
         let of = |replicas, isr| costs(&[1], replicas, isr, |_| {});
         assert_eq!(of(ALL, ALL), "");
-        assert_eq!(of(ALL, &[1, 2]), "under_min_isr for now");
-        assert_eq!(of(ALL, &[1]), "offline_partitions for now");
+        assert_eq!(of(ALL, &[1, 2]), "under_min_isr (temporary)");
+        assert_eq!(of(ALL, &[1]), "offline_partitions (temporary)");
         assert_eq!(of(&[1, 2], &[1, 2]), "under_min_isr");
         assert_eq!(of(&[1], &[1]), "offline_partitions");
         assert_eq!(costs(&[1, 2], ALL, ALL, |_| {}), "quorum, under_min_isr");
@@ -258,7 +263,7 @@ mod tests {
             |seen: &mut Observation| seen.unreachable_brokers = vec![(3, "refused".to_owned())];
         assert_eq!(
             costs(&[1], ALL, ALL, has_just_failed),
-            "quorum for now, under_min_isr for now"
+            "quorum (temporary), under_min_isr (temporary)"
         );
     }
 
@@ -283,13 +288,13 @@ mod tests {
     #[test]
     fn a_stop_costs_the_quorum_without_another_majority() {
         let of = |change: fn(&mut Observation)| costs(&[1], ALL, ALL, change);
-        assert_eq!(of(|seen| seen.silent_voters = vec![3]), "quorum for now");
+        assert_eq!(of(|seen| seen.silent_voters = vec![3]), "quorum (temporary)");
         assert_eq!(
             of(|seen| seen.moved_voters = vec![(3, "h:1".to_owned())]),
-            "quorum for now"
+            "quorum (temporary)"
         );
         assert_eq!(of(|seen| seen.voters = vec![1]), "quorum");
-        assert_eq!(of(|seen| seen.fenced_brokers = vec![1, 3]), "quorum for now");
+        assert_eq!(of(|seen| seen.fenced_brokers = vec![1, 3]), "quorum (temporary)");
         assert_eq!(of(|seen| seen.voters = vec![2]), "");
         assert_eq!(of(|seen| seen.voters.clear()), "");
         assert_eq!(of(|seen| seen.lacks_permission = true), "not_permitted");

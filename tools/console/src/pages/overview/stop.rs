@@ -3,7 +3,7 @@
 use maud::html;
 
 use super::{broker, verdict};
-use crate::html::{self, Tone};
+use crate::html::Tone;
 use crate::reply::{Outcome, Page};
 use crate::visit::Visit;
 
@@ -28,10 +28,7 @@ pub async fn show(visit: &Visit) -> Outcome {
         section class={ "verdict " (overall.class()) } aria-label="Cost of a stop" {
             header { h2 { (title) } span { (meaning) } }
             @for cost in &check.costs {
-                div class={ "reason " (tone(cost.is_temporary).class()) } {
-                    div { h3 { (cost.problem) } (verdict::topics(&cost.partitions)) }
-                    p.action { (html::advice(cost.action)) }
-                }
+                (verdict::problem(tone(cost.is_temporary), cost.problem, verdict::topics(&cost.partitions), cost.action))
             }
         }
     };

@@ -31,17 +31,20 @@ pub fn show(verdict: &Verdict) -> Markup {
             }
             @for reason in &verdict.reasons {
                 @let tone = if reason.status == Status::Healthy { Tone::Plain } else { tone(reason.status) };
-                div class={ "reason " (tone.class()) } {
-                    div { h3 { (reason.problem) } (subjects(reason)) }
-                    p.action { (html::advice(reason.action)) }
-                }
+                (problem(tone, reason.problem, subjects(reason), reason.action))
             }
             @for note in &verdict.notes {
-                div class={ "reason " (Tone::Plain.class()) } {
-                    div { h3 { (note.message) } (topics(&note.partitions)) }
-                    p.action { (html::advice(note.action)) }
-                }
+                (problem(Tone::Plain, &note.message, topics(&note.partitions), note.action))
             }
+        }
+    }
+}
+
+pub fn problem(tone: Tone, title: &str, subjects: Markup, action: &str) -> Markup {
+    html! {
+        div class={ "reason " (tone.class()) } {
+            div { h3 { (title) } (subjects) }
+            p.action { (html::advice(action)) }
         }
     }
 }
