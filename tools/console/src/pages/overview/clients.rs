@@ -10,7 +10,7 @@ use crate::html::{self, Tone, form};
 use crate::reply::{Outcome, Page};
 use crate::visit::Visit;
 
-/// Ten pages of the list. The brokers search and sort all connections, so the first rows are right.
+/// Ten pages of the list. The brokers search all connections, and return those with the largest numbers.
 const ROWS_MAX: u32 = 1000;
 
 pub async fn show(visit: &Visit) -> Outcome {
@@ -26,10 +26,9 @@ pub async fn show(visit: &Visit) -> Outcome {
         sort: query
             .get("clients.sort")
             .map(|column| match column.trim_start_matches('-') {
-                "in" => Sort::In,
                 "out" => Sort::Out,
                 "connections" => Sort::Connections,
-                _ => Sort::Name,
+                _ => Sort::In,
             }),
         limit: Some(ROWS_MAX),
     };
@@ -39,7 +38,7 @@ pub async fn show(visit: &Visit) -> Outcome {
         (table(visit, &list.rows, by.unwrap_or(By::Client)))
         div #remarks data-live {
             @if list.omitted_count > 0 {
-                p.unavailable { "Not listed: " (html::counted(list.omitted_count as usize, "more connection")) ". A search covers them, too." }
+                p.unavailable { "Not listed: " (html::counted(list.omitted_count as usize, "more connection")) ". A search covers them, too, and so does sorting by the largest number." }
             }
             @for warning in &answer.warnings { (html::banner(Tone::Warn, html::name(warning))) }
         }
