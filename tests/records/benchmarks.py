@@ -132,8 +132,26 @@ def run(t, tools, broker):
         assert "quota" in [limit["kind"] for limit in json.loads(done.stdout)["limits"]] and b"throttled" in done.stderr, done
 
     with t.case("bench run ends before it fills a disk, and deletes its topics"):
-        said = tools.refusal("bench", "run", WORKLOADS / "steady.yaml", *BRIEF, "--set", "producerRate=100", "--min-free-bytes", 10**18)
-        assert "must stay free" in said and b"ringlog-bench-" not in tools.kcat("-L"), said
+        with started(tools, "run", WORKLOADS / "backlog.yaml", *BRIEF, "--set", "producerRate=100", "--min-free-bytes", 10**18) as bench:
+            figures = result(bench, 1)
+        assert "must stay free" in figures["failure"] and b"ringlog-bench-" not in tools.kcat("-L"), figures
+        assert figures["consumers"]["errors"] == figures["errors"], f"the backlog is not lost: {figures}"
+
+    with t.case("bench run deletes its topics when its terminal closes"):
+        with started(tools, "run", WORKLOADS / "steady.yaml", *BRIEF, "--set", "producerRate=100", "--set", "testDurationMinutes=60") as bench:
+            wait_until(lambda: b"ringlog-bench-" in tools.kcat("-L"), "the workload's topic")
+            bench.send_signal(signal.SIGHUP)
+            assert bench.wait(60) == 1
+        assert b"ringlog-bench-" not in tools.kcat("-L")
+
+    with t.case("bench report marks a run that has changed a default, and a linger is no stall"):
+        brief = ["bench", "run", WORKLOADS / "steady.yaml", *BRIEF, "--set", "producerRate=10", "--set", "testDurationMinutes=0.03",
+                 "--linger-ms", 1100, "--json"]
+        runs = {broker.home / "default.json": "keyDistributor=null", broker.home / "keys.json": "keyDistributor=RANDOM_NANO"}
+        for path, change in runs.items():
+            path.write_bytes(tools.ringlog(*brief, "--set", change))
+            assert all(end - start >= 2.1 for start, end in json.loads(path.read_text())["stalls_s"])
+        assert b"The runs differ" in finished([RINGLOG, "bench", "report", *runs]).stdout
 
     with t.case("bench run says why it cannot delete its topics"):
         guarded = t.broker({"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",

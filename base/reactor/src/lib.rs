@@ -128,7 +128,7 @@ pub use removal::{remove_dir_gently, remove_gently};
 pub use resolve::{canonical_name, connect_to_host, host_name, last_good_addresses, refresh_name, resolve};
 pub use run::{Current, Probe, ThreadHandle, current, io_thread, probe, run, thread};
 pub use send_chunk::{Outgoing, SendChunk};
-pub use signal::{Signal, end_when_stuck, shutdown_signal};
+pub use signal::{Signal, end_when_stuck, shutdown_signal, take_hangup};
 #[cfg(feature = "simulation")]
 pub use skip::{backends_to_test, skip_test};
 pub use socket::Socket;

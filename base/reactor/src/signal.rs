@@ -17,7 +17,7 @@ use crate::{core, sys};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Signal {
-    /// SIGTERM
+    /// SIGTERM, or SIGHUP after [`take_hangup`]
     Terminate,
     /// SIGINT
     Interrupt,
@@ -104,7 +104,7 @@ fn os_bell() -> &'static OwnedFd {
 async fn os_signal(bell: &'static OwnedFd) -> Signal {
     loop {
         match ARRIVED.swap(0, SeqCst) {
-            libc::SIGTERM => return Signal::Terminate,
+            libc::SIGTERM | libc::SIGHUP => return Signal::Terminate,
             libc::SIGINT => return Signal::Interrupt,
             _ => {}
         }
@@ -128,14 +128,24 @@ async fn os_signal(bell: &'static OwnedFd) -> Signal {
 /// sendfile has no MSG_NOSIGNAL, so without this a closed connection could end the process. Rust programs already
 /// ignore SIGPIPE at the start. A handler that somebody has installed stays.
 pub(crate) fn ignore_broken_pipe() {
+    replace_default(libc::SIGPIPE, libc::SIG_IGN);
+}
+
+/// From now on, [`shutdown_signal`] also returns when the terminal closes, unless `nohup` has started the process.
+pub fn take_hangup() {
+    os_bell();
+    replace_default(libc::SIGHUP, handle as *const () as libc::sighandler_t);
+}
+
+fn replace_default(signal: libc::c_int, handler: libc::sighandler_t) {
     // SAFETY: sigaction is plain data, for which zero is valid; with no new action it only writes the old one.
     let current = unsafe {
         let mut action: libc::sigaction = std::mem::zeroed();
-        libc::sigaction(libc::SIGPIPE, std::ptr::null(), &mut action);
+        libc::sigaction(signal, std::ptr::null(), &mut action);
         action.sa_sigaction
     };
     if current == libc::SIG_DFL {
-        install(libc::SIGPIPE, libc::SIG_IGN);
+        install(signal, handler);
     }
 }
 

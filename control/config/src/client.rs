@@ -76,8 +76,32 @@ pub fn client_properties(content: &[u8], environment: &Environment) -> Result<Ov
     Ok(values)
 }
 
+/// Whether a property of this name can affect a client's connections.
+pub fn is_used_for_connections(name: &str) -> bool {
+    const NAMES: [&str; 7] = [
+        "bootstrap.servers",
+        "security.protocol",
+        "sasl.jaas.config",
+        "sasl.mechanism",
+        "ssl.cipher.suites",
+        "ssl.enabled.protocols",
+        "ssl.endpoint.identification.algorithm",
+    ];
+    const PREFIXES: [&str; 6] = [
+        "config.providers",
+        "ringlog.admin.",
+        "sasl.oauthbearer.",
+        "ssl.key.",
+        "ssl.keystore.",
+        "ssl.truststore.",
+    ];
+    NAMES.contains(&name)
+        || PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+        || librdkafka::is_own(name)
+}
+
 /// Whether [`client_properties`] returns a property of this name.
-pub fn is_connection_property(name: &str) -> bool {
+fn is_connection_property(name: &str) -> bool {
     let first = name.split('.').next();
     matches!(first, Some("security" | "ssl" | "sasl" | "ringlog" | "bootstrap"))
         || name == "metadata.broker.list"

@@ -104,7 +104,7 @@ pub use broker::{
 pub use broker_dynamic::{AuditedEvents, BrokerDynamic, ListenerConnectionLimits};
 pub use client::{
     CredentialSource, TokenIssuer, TokenSource, all_client_properties, client_properties, credential_source,
-    has_client_secret, is_connection_property,
+    has_client_secret, is_used_for_connections,
 };
 pub use client_listeners::{ClientListeners, changes_listeners};
 pub use console::{ConsoleMode, ConsoleSettings};

@@ -32,7 +32,7 @@ const IDENTITY: [(&str, &str); 2] = [
     ("ssl.key.location", "ssl.keystore.key"),
 ];
 
-fn is_own(name: &str) -> bool {
+pub(super) fn is_own(name: &str) -> bool {
     [USER, PASSWORD, AUTHORITY].contains(&name)
         || RENAMED.iter().chain(&IDENTITY).any(|(own, _)| *own == name)
 }

@@ -77,9 +77,9 @@ impl Target {
         Ok((config, file.into_text()))
     }
 
-    /// Whether a flag names a file of properties.
+    /// Whether a flag or `RINGLOG_PROFILE` names a file of properties.
     pub fn names_file(&self) -> bool {
-        self.command_config.is_some() || self.profile.is_some()
+        self.command_config.is_some() || self.profile.is_some() || self.variable("RINGLOG_PROFILE").is_some()
     }
 
     /// Like [`Target::config`], as if `--command-config` named `path`, and that file had this text.

@@ -69,7 +69,7 @@ impl Progress {
             shown,
             interval: flags.interval.unwrap_or(Duration::from_secs(1)),
             // Scripts read the JSON of earlier releases from both streams together.
-            has_lines: !is_json || flags.interval.is_some() || bar.is_shown(),
+            has_lines: !is_json || flags.interval.is_some(),
             records,
             bar,
             from: Cell::new(None),
@@ -79,7 +79,7 @@ impl Progress {
 
     /// Prints a line above the bar.
     pub fn note(&self, text: &str) {
-        if self.has_lines {
+        if self.has_lines || self.bar.is_in_view() {
             self.bar.note(text);
         }
     }

@@ -11,6 +11,8 @@ use config::Overrides;
 
 /// The properties of Kafka's clients and of librdkafka whose names have no dot.
 const SINGLE_WORDS: [&str; 4] = ["acks", "retries", "partitioner", "debug"];
+/// Each property that the load's consumers take has one of these words, and none of its producers has.
+const CONSUMER_WORDS: [&str; 2] = ["fetch.", "auto."];
 
 /// The properties that no setting has taken yet. There is no `Debug`, because the values may be passwords.
 #[derive(Default)]
@@ -31,9 +33,16 @@ impl Properties {
 
     /// Removes the properties that the connection has used.
     pub fn without_connection(mut self) -> Properties {
-        self.0
-            .retain(|name, _| !config::is_connection_property(name) && !name.starts_with("config.providers"));
+        self.0.retain(|name, _| !config::is_used_for_connections(name));
         self
+    }
+
+    /// Returns the properties of producers, and those of consumers.
+    pub fn split_by_client(self) -> (Properties, Properties) {
+        let is_of_producers =
+            |(name, _): &(String, String)| !CONSUMER_WORDS.iter().any(|word| name.contains(word));
+        let (of_producers, of_consumers) = self.0.into_iter().partition(is_of_producers);
+        (Properties(of_producers), Properties(of_consumers))
     }
 
     /// The properties of `later` replace those of the same name.
@@ -134,7 +143,7 @@ mod tests {
     /// Breaks in production: a run measures another load than its file describes, or a warning prints a password.
     #[test]
     fn a_property_is_applied_or_named_and_a_secret_is_neither() {
-        let text = "linger.ms = 7\r\nbatch.size=9\nclient.id=x\nretries=3\nsasl.jaas.config=Module required\n\
+        let text = "linger.ms = 7\r\nbatch.size=9\nclient.id=x\nretries=3\nsasl.mechanisn=PLAIN\nsasl.jaas.config=Module required\n\
                     password=\"hunter2\";\nhunter.two\nfetch.min.bytes=hunter2";
         let mut properties = Properties::parse(text).unwrap().without_connection();
         let (mut linger, mut batch) = (None, Some(5));
@@ -154,6 +163,9 @@ mod tests {
             "{error}"
         );
         properties.accept("retries", "2147483647");
-        assert_eq!(properties.ignored(), ["client.id", "retries", "2 other lines"]);
+        assert_eq!(
+            properties.ignored(),
+            ["client.id", "retries", "sasl.mechanisn", "2 other lines"]
+        );
     }
 }

@@ -57,6 +57,7 @@ pub struct Run {
     waits_until: Cell<Instant>,
     /// A signal is the planned end.
     is_endless: Cell<bool>,
+    is_aborted: Cell<bool>,
     stop: RefCell<Option<Stop>>,
     stopped: Notify,
     usage: RefCell<Option<Usage>>,
@@ -80,6 +81,7 @@ impl Run {
             sends_until: Cell::new(NEVER),
             waits_until: Cell::new(NEVER),
             is_endless: Cell::new(false),
+            is_aborted: Cell::new(false),
             stop: RefCell::default(),
             stopped: Notify::new(),
             usage: RefCell::default(),
@@ -95,6 +97,12 @@ impl Run {
         if let Some(length) = length {
             self.end_at(start + warmup + length);
         }
+    }
+
+    /// After [`Run::begin`]: the clients themselves hold a record back for up to this time, which is no stall.
+    pub fn expect_waits(&self, wait: Duration) {
+        self.tally.borrow_mut().expect_waits(wait);
+        self.arrivals.borrow_mut().expect_waits(wait);
     }
 
     pub fn end_at(&self, until: Instant) {
@@ -129,8 +137,9 @@ impl Run {
         self.stop.borrow().is_none()
     }
 
-    pub fn has_failed(&self) -> bool {
-        matches!(*self.stop.borrow(), Some(Stop::Failure(_)))
+    /// Whether [`Run::fail`] has ended it.
+    pub fn is_aborted(&self) -> bool {
+        self.is_aborted.get()
     }
 
     /// A connection that is silent for this time is replaced. The rest of the timeout is for the retry.
@@ -140,6 +149,7 @@ impl Run {
 
     /// Ends the run now.
     pub fn fail(&self, why: String) {
+        self.is_aborted.set(self.is_aborted() || self.is_whole());
         self.stop.borrow_mut().get_or_insert(Stop::Failure(why));
         self.limit(reactor::now(), Duration::ZERO, Duration::ZERO);
     }

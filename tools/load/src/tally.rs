@@ -32,6 +32,7 @@ pub struct Tally {
     start: Instant,
     /// No stall begins before this time.
     moved_at: Instant,
+    stall_min: Duration,
     stalls: Vec<[Instant; 2]>,
 }
 
@@ -90,8 +91,13 @@ impl Tally {
             series: Vec::new(),
             start: measured_from,
             moved_at: Instant::default(),
+            stall_min: STALL_MIN,
             stalls: Vec::new(),
         }
+    }
+
+    pub fn expect_waits(&mut self, wait: Duration) {
+        self.stall_min = STALL_MIN + wait;
     }
 
     pub fn measured_from(&self) -> Instant {
@@ -140,7 +146,7 @@ impl Tally {
             return; // it would still become the maximum
         }
         let waits_since = due.max(std::mem::replace(&mut self.moved_at, now));
-        if now.saturating_since(waits_since) >= STALL_MIN {
+        if now.saturating_since(waits_since) >= self.stall_min {
             self.stalls.push([waits_since, now]);
         }
         let latency = now.as_nanos().saturating_sub(due.as_nanos()).max(1);

@@ -38,6 +38,11 @@ impl Progress {
         !self.0.is_hidden()
     }
 
+    /// Whether the line is on the terminal now.
+    pub fn is_in_view(&self) -> bool {
+        self.is_shown() && !is_in_background()
+    }
+
     pub fn show(&self, done: u64, text: String) {
         self.0.set_position(done);
         self.0.set_message(text);

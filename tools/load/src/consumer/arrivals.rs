@@ -75,7 +75,7 @@ impl Arrivals {
             tally.waited(due.unwrap_or(ended), now, step.min(count - newer));
         }
         // Consumers that were still reading are slow, and only the records that they have passed are lost.
-        let lost = match moved_at + ARRIVAL_TIMEOUT / 2 <= now || run.has_failed() {
+        let lost = match moved_at + ARRIVAL_TIMEOUT / 2 <= now || run.is_aborted() {
             true => count,
             false => missing.skipped,
         };

@@ -33,6 +33,7 @@ const CONDITIONS: [(&str, &[(&str, &str)]); 6] = [
             ("rate", "/workload/producerRate"),
             ("rate", "/rate"),
             ("keys", "/workload/keyDistributor"),
+            ("values", "/values"),
             ("backlog GiB", "/workload/consumerBacklogSizeGB"),
             ("minutes", "/workload/testDurationMinutes"),
             ("seconds", "/seconds"),
@@ -58,6 +59,10 @@ const CONDITIONS: [(&str, &[(&str, &str)]); 6] = [
             ("groups", "/workload/subscriptionsPerTopic"),
             ("members", "/workload/consumerPerSubscription"),
             ("commits", "/commits"),
+            ("fetch.min.bytes", "/fetch_min_bytes"),
+            ("fetch.max.wait.ms", "/fetch_max_wait_ms"),
+            ("fetch.max.bytes", "/fetch_max_bytes"),
+            ("max.partition.fetch.bytes", "/partition_max_bytes"),
         ],
     ),
     ("TLS", &[("", "/has_tls")]),
@@ -162,7 +167,11 @@ fn differ(values: &[Option<String>]) -> bool {
 fn text(value: Option<&Value>) -> Option<String> {
     match value? {
         Value::Null => None,
-        Value::String(text) => Some(text.clone()),
+        // A workload may write one number in several ways.
+        Value::String(text) => match text.replace('_', "").parse::<u64>() {
+            Ok(number) => Some(number.to_string()),
+            Err(_) => Some(text.clone()),
+        },
         Value::Array(texts) => Some(Vec::from_iter(texts.iter().filter_map(Value::as_str)).join(", ")),
         other => Some(other.to_string()),
     }

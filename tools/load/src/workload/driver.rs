@@ -18,7 +18,7 @@ pub struct Driver {
     /// The text of `commonConfig`, which has the address and the credentials.
     connection: String,
     properties: Properties,
-    /// The keys of the file that have no effect.
+    /// The keys of the file that have no effect, and the properties in the other client's section.
     ignored: Vec<String>,
 }
 
@@ -30,7 +30,7 @@ pub struct Inputs {
 }
 
 impl Driver {
-    /// Adds the file's topic settings to `creation`, whose flags take precedence. So does a file that a flag of `target` names.
+    /// Adds the file's topic settings to `creation`, whose flags take precedence. So does a file that `target` names.
     pub fn apply(path: &Path, target: &Target, creation: &mut Creation) -> Result<Inputs, CliError> {
         let text = input::read_text(path, yaml::FILE_BYTES_MAX)?;
         let driver =
@@ -80,6 +80,8 @@ impl Driver {
             |(key, text): &(&str, String)| Properties::parse(text).map_err(|why| format!("{key}: {why}"));
         // Without this property, the benchmark's consumers commit after each poll.
         let defaults = Properties::parse("enable.auto.commit=false")?;
+        let (of_producers, misplaced) = parse(&producer)?.split_by_client();
+        let (others, of_consumers) = parse(&consumer)?.split_by_client();
         let topic_configs = config::all_client_properties(topic.1.as_bytes());
         let topic_configs = topic_configs.map_err(|why| format!("topicConfig: {why}"))?;
         Ok(Driver {
@@ -89,10 +91,10 @@ impl Driver {
             topic_configs: topic_configs.into_iter().collect(),
             properties: defaults
                 .with(parse(&common)?.without_connection())
-                .with(parse(&producer)?)
-                .with(parse(&consumer)?),
+                .with(of_producers)
+                .with(of_consumers),
             connection: common.1,
-            ignored: keys.into_keys().collect(),
+            ignored: keys.into_keys().chain(misplaced.with(others).ignored()).collect(),
         })
     }
 }
@@ -107,7 +109,7 @@ mod tests {
     #[test]
     fn each_part_of_a_file_is_used_or_named() {
         let text = "name: x\nreset: true\nreplicationFactor: 2\ntopicConfig: |\n  flush.ms = 0\ncommonConfig: |\n  \
-                    bootstrap.servers=a:1\n  linger.ms=1\nproducerConfig: |\n  linger.ms=2\n  sasl.mechanism=PLAIN\nconsumerConfig:";
+                    bootstrap.servers=a:1\n  linger.ms=1\nproducerConfig: |\n  linger.ms=2\n  sasl.mechanism=PLAIN\nconsumerConfig: linger.ms=3";
         let mut driver = Driver::parse(&format!("{CLASS}{text}").replace('\n', "\r\n")).unwrap();
         assert_eq!(driver.replication_factor, Some(2));
         assert_eq!(driver.topic_configs, [("flush.ms".to_owned(), "0".to_owned())]);
@@ -117,7 +119,7 @@ mod tests {
             driver.properties.ignored(),
             ["enable.auto.commit", "sasl.mechanism"]
         );
-        assert_eq!(driver.ignored, ["reset"]);
+        assert_eq!(driver.ignored, ["reset", "linger.ms"]);
     }
 
     /// Breaks in production: the log of a CI job contains a password.

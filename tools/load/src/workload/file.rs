@@ -158,6 +158,36 @@ impl Workload {
         self.warmup + self.length + Duration::from_secs_f64(building_s)
     }
 
+    /// The part of a result's settings. It has the defaults, too, so that a report sees where two runs differ.
+    pub fn to_json(&self) -> Value {
+        let mut keys = self.given.clone();
+        for (key, number) in [
+            ("subscriptionsPerTopic", self.subscriptions as f64),
+            ("consumerPerSubscription", self.consumers as f64),
+            ("producerRate", self.rate),
+            (
+                "consumerBacklogSizeGB",
+                self.backlog_bytes as f64 / f64::from(1 << 30),
+            ),
+            ("warmupDurationMinutes", self.warmup.as_secs_f64() / 60.0),
+        ] {
+            if keys[key].is_null() {
+                keys[key] = json!(number.to_string());
+            }
+        }
+        if self.keys == KeyDistributor::NoKey {
+            keys["keyDistributor"] = json!("NO_KEY");
+        }
+        let values = match &self.content {
+            Content::Randomized { count, random_bytes } => {
+                format!("{count} with {random_bytes} random bytes")
+            }
+            Content::File(path) => path.file_name().unwrap_or_default().display().to_string(),
+            Content::Text => "text".to_owned(),
+        };
+        json!({"workload": keys, "values": values})
+    }
+
     pub fn to_text(&self) -> String {
         let rate = match self.rate {
             0.0 => "the highest rate".to_owned(),

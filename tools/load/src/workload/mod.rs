@@ -90,7 +90,7 @@ pub struct RunWorkload {
     intervals: Intervals,
 }
 
-/// What the files and the flags ask for.
+/// The workload and the client settings of a run, merged from its files and flags.
 struct Plan {
     workload: Workload,
     /// The content of `payloadFile`.
@@ -116,6 +116,7 @@ impl RunWorkload {
             output::note(&plan.workload.to_text());
             let run = Run::new(cluster.timeout(), plan.workload.subscriptions as u64);
             let topics = Topics::new(&cluster, &run, self.keep_topics);
+            reactor::take_hangup();
             let outcome = self.measure(&cluster, &plan, &run, &topics).await;
             topics.finish().await;
             outcome
@@ -193,7 +194,12 @@ impl RunWorkload {
             subject.lines().for_each(output::note);
             let guard = SpaceGuard::start(cluster, self.min_free_bytes).await;
             let replicas = topics[0].replication_factor().unwrap_or(1);
-            guard.announce(&Estimate::of(workload, replicas, &environment));
+            guard.announce(&Estimate::of(
+                workload,
+                plan.settings.batch_records(workload),
+                replicas,
+                &environment,
+            ));
             let shown = match workload.subscriptions {
                 0 => Shown::Requests,
                 _ => Shown::Both,
@@ -205,7 +211,8 @@ impl RunWorkload {
                 self.creation.to_json(&topics[0]),
                 environment.to_json(),
                 plan.settings.to_json(),
-                json!({"workload": workload.given, "ignored": plan.ignored}),
+                workload.to_json(),
+                json!({"ignored": plan.ignored}),
             ]);
             Ok::<_, CliError>((clients, guard, progress, settings, subject))
         };
@@ -217,6 +224,7 @@ impl RunWorkload {
         let producers = &clients.producers;
         let (start, has_backlog) = (reactor::now() + START_DELAY, workload.backlog_bytes > 0);
         run.begin(start, workload.warmup, (!has_backlog).then_some(workload.length));
+        run.expect_waits(producers.config.batching.linger);
         producers.set_rate(
             start,
             if workload.rate > 0.0 {

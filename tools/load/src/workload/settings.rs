@@ -7,6 +7,7 @@ use cli::CliError;
 use client::Acks;
 use serde_json::{Value, json};
 
+use super::file::{KeyDistributor, Workload};
 use crate::flags::{self, Delivery, FetchLimits, IN_FLIGHT_MAX, IN_FLIGHT_OF_KAFKA};
 use crate::producer::BUFFER_BYTES;
 use crate::properties::{Properties, boolean, number};
@@ -100,6 +101,17 @@ impl ClientFlags {
 }
 
 impl ClientSettings {
+    /// The records in an average batch of this workload.
+    pub fn batch_records(&self, workload: &Workload) -> f64 {
+        let open_batches = match workload.keys {
+            KeyDistributor::NoKey => 1,
+            KeyDistributor::RoundRobin | KeyDistributor::Random => workload.partitions,
+        };
+        let rate = workload.rate / (workload.topics * workload.producers) as f64 / open_batches as f64;
+        let most = f64::from(self.batch_bytes) / workload.record_bytes() as f64;
+        (rate * f64::from(self.linger_ms) / 1e3).min(most).max(1.0)
+    }
+
     pub fn to_json(&self) -> Value {
         let own = json!({
             "batch_size": self.batch_bytes,

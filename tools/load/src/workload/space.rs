@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cli::output::{self, number};
 use client::{AskError, Cluster, refused};
+use engine::batch::HEADER_BYTES;
 use kafka_protocol::messages::DescribeLogDirsRequest;
 use reactor::join_all;
 
@@ -71,7 +72,7 @@ impl SpaceGuard {
         let needed = estimate
             .bytes
             .map_or("as much as the brokers can write".to_owned(), |bytes| {
-                format!("up to {}", number::bytes(bytes))
+                format!("about {}", number::bytes(bytes))
             });
         let room = number::bytes(self.room_bytes);
         match (self.floors.is_empty(), estimate.bytes > Some(self.room_bytes)) {
@@ -149,7 +150,12 @@ pub struct Estimate {
 }
 
 impl Estimate {
-    pub fn of(workload: &Workload, replicas: usize, environment: &Environment) -> Estimate {
+    pub fn of(
+        workload: &Workload,
+        batch_records: f64,
+        replicas: usize,
+        environment: &Environment,
+    ) -> Estimate {
         let config = |name: &str| {
             let value = environment
                 .topic_configs
@@ -157,7 +163,8 @@ impl Estimate {
                 .or(environment.broker_configs.get(name));
             value?.parse::<u64>().ok().map(|number| number as f64)
         };
-        let bytes_per_s = workload.rate * workload.record_bytes() as f64;
+        let bytes_per_s =
+            workload.rate * (workload.record_bytes() as f64 + HEADER_BYTES as f64 / batch_records);
         let mut bytes = bytes_per_s * workload.planned().as_secs_f64();
         let mut retention_warning = None;
         if let Some(retained) = config("retention.bytes") {
@@ -189,8 +196,8 @@ mod tests {
 
     /// Breaks in production: a user relies on `retention.bytes`, and the run fills the disk.
     #[test]
-    fn the_estimate_counts_replicas_and_the_delay_of_retention() {
-        let file = "topics: 1\npartitionsPerTopic: 2\nmessageSize: 991\nproducersPerTopic: 1\nproducerRate: 1000\ntestDurationMinutes: 9";
+    fn the_estimate_counts_replicas_headers_and_the_delay_of_retention() {
+        let file = "topics: 1\npartitionsPerTopic: 2\nmessageSize: 930\nproducersPerTopic: 1\nproducerRate: 1000\ntestDurationMinutes: 9";
         let workload = Workload::parse(file, &[]).unwrap();
         let estimate = |configs: &[(&str, u64)]| {
             let mut environment = Environment::default();
@@ -199,7 +206,7 @@ mod tests {
                     .iter()
                     .map(|(name, value)| ((*name).to_owned(), value.to_string())),
             );
-            let estimate = Estimate::of(&workload, 3, &environment);
+            let estimate = Estimate::of(&workload, 1.0, 3, &environment);
             (
                 estimate.bytes.unwrap() / 1_000_000,
                 estimate.retention_warning.is_some(),

@@ -80,9 +80,11 @@ impl<'a> Topics<'a> {
             0 => EXPIRY_MARGIN,
             _ => EXPIRY_MARGIN_OF_BACKLOG,
         };
-        let expiry_ms = (workload.planned() + margin).as_millis();
-        let default_ms = defaults.get(RETENTION).and_then(|ms| ms.parse::<u128>().ok());
-        if default_ms.is_none_or(|default_ms| default_ms > expiry_ms) {
+        let default_ms = |name: &str| defaults.get(name).and_then(|ms| ms.parse::<u128>().ok());
+        // A topic with tiered storage may not have less than its local retention.
+        let local_ms = default_ms("local.retention.ms").unwrap_or(0);
+        let expiry_ms = (workload.planned() + margin).as_millis().max(local_ms);
+        if default_ms(RETENTION).is_none_or(|default_ms| default_ms > expiry_ms) {
             creation
                 .topic_configs
                 .push((RETENTION.to_owned(), expiry_ms.to_string()));
