@@ -89,7 +89,7 @@ impl Load {
     }
 }
 
-/// ADR 18 has the measurement behind each arm.
+/// ADR 18 has the measurement or the reason behind each arm.
 pub(crate) fn choose_route(batch_bytes: usize, log: &LogFacts, load: &Load, config: &JournalConfig) -> Route {
     let is_large = batch_bytes >= config.large_batch_bytes;
     let is_worth_a_write = batch_bytes >= config.own_write_min_batch_bytes;
