@@ -76,10 +76,15 @@ impl Audit {
         Ok(())
     }
 
-    /// The objects of the topic that no manifest names.
+    /// The objects of the topic that no manifest names. Those from before an unclean election may stay.
     pub fn orphans(&self) -> Vec<&String> {
-        let is_named = |key: &String| self.listings.values().any(|listing| listing.keys.contains(key));
-        self.objects.keys().filter(|key| !is_named(key)).collect()
+        let may_stay = |listing: &Listing, key: &String| {
+            let writer = listing.folder.object_of(key).map(|object| object.name().writer);
+            listing.keys.contains(key)
+                || writer.is_some_and(|writer| Some(writer) < listing.manifest.first_writer)
+        };
+        let is_orphan = |key: &&String| !self.listings.values().any(|listing| may_stay(listing, key));
+        self.objects.keys().filter(is_orphan).collect()
     }
 
     fn object(&self, key: &str) -> Result<&Bytes, Violation> {

@@ -57,7 +57,7 @@ pub struct Manifest {
     pub sweep_at: Option<Timestamp>,
     /// Only in the backup of a compacted log: how far the cleaner had come when the list was begun.
     pub compacted_to: Option<Offset>,
-    /// The leader that began without a list. Objects of earlier writers belong to a manifest that was lost, and no sweep deletes them.
+    /// Unlisted objects of earlier writers may be the only copy of their records: a manifest that is lost may have listed them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_writer: Option<Writer>,
     /// The offsets of segments that have left the list and that `garbage` does not name, until a sweep has deleted them.

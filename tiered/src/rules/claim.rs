@@ -2,7 +2,7 @@
 
 use engine::log::Log;
 use thiserror::Error;
-use types::{Offset, Timestamp};
+use types::{LeaderEpoch, Offset, Timestamp};
 
 use super::policy::after;
 use crate::format::{Manifest, RandomId, Writer};
@@ -20,6 +20,8 @@ pub struct Claim {
     pub log_end: Offset,
     /// The tiered end that the log has on its disk.
     pub confirmed_end: Option<Offset>,
+    /// The log may lack committed records, after an unclean election or the loss of the only replica.
+    pub is_unclean: bool,
 }
 
 /// Reason why a leader must not write.
@@ -47,13 +49,14 @@ pub enum Refusal {
 }
 
 impl Claim {
-    pub fn of(writer: Writer, log: &Log) -> Claim {
+    pub fn of(writer: Writer, log: &Log, is_unclean: bool) -> Claim {
         Claim {
             writer,
             log_start: log.start_offset(),
             local_start: log.local_start_offset(),
             log_end: log.end_offset(),
             confirmed_end: log.remote_part().map(|part| part.end),
+            is_unclean,
         }
     }
 
@@ -75,10 +78,7 @@ impl Claim {
                 ..Manifest::empty(self.writer, write_id, self.log_start)
             });
         };
-        // Neither an empty manifest nor an empty log shows that the segments in the folder are duplicates.
-        if found.end == Offset::ZERO && self.log_end == Offset::ZERO {
-            found.first_writer = Some(self.writer);
-        }
+        found.first_writer = found.first_writer.max(self.first_writer(&found));
         if planted::is(Bug::LastSegmentDropped)
             && let Some(last) = found.entries.pop_if(|last| last.base_offset >= self.local_start)
         {
@@ -91,6 +91,23 @@ impl Claim {
             sweep_at: found.sweep_at.or(sweep_at),
             ..found
         })
+    }
+
+    /// The first writer whose unlisted segments are surely duplicates. `None`: this log has all records that `found` lacks.
+    ///
+    /// An outdated manifest that was put back looks like the newest one, and the later segments look like failed uploads.
+    fn first_writer(&self, found: &Manifest) -> Option<Writer> {
+        let has_gap = found.end.max(self.log_start) < self.local_start;
+        if has_gap || self.confirmed_end > Some(found.end) {
+            // Replicas have deleted records that the manifest lacks, or may have. This leader may have uploaded them itself.
+            let leader_epoch = LeaderEpoch(self.writer.leader_epoch.0.saturating_add(1));
+            return Some(Writer {
+                leader_epoch,
+                ..self.writer
+            });
+        }
+        let is_empty = found.end == Offset::ZERO && self.log_end == Offset::ZERO;
+        (self.is_unclean || is_empty).then_some(self.writer)
     }
 
     /// A missing or short manifest is no reason to begin again. Timeline otherwise: the URL names a wrong bucket, the leader begins a

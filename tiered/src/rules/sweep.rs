@@ -1,11 +1,11 @@
 //! Finds the orphans in a listing of a partition's folder: objects that the manifest does not name, and that may be deleted.
 //!
-//! That a manifest lacks a segment is no reason to delete it (invariant 17): the manifest may replace one that was lost.
+//! That a manifest lacks a segment is no reason to delete it (invariant 17): the manifest may be outdated, or replace one that was lost.
 //!
 //! | writer of the unnamed object | decision | why |
 //! |---|---|---|
 //! | later than the manifest's | keep | it may still commit the object |
-//! | before [`Manifest::first_writer`] | keep | a lost manifest may have listed the object |
+//! | before [`Manifest::first_writer`] | delete only released offsets of a tiered log | another manifest may have listed the object |
 //! | of an earlier generation | delete only inside [`Manifest::released`] | the disks of that cluster are gone, so this may be the only copy |
 //! | any other | delete | the upload was never committed and the log has kept its records, or this manifest has released it |
 
@@ -25,6 +25,7 @@ pub struct Survey {
     generation: u64,
     first_writer: Option<Writer>,
     released: Range<Offset>,
+    is_backup: bool,
 }
 
 impl Survey {
@@ -40,6 +41,7 @@ impl Survey {
             generation: manifest.writer.generation,
             first_writer: manifest.first_writer,
             released: manifest.released.clone().unwrap_or(Offset::ZERO..Offset::ZERO),
+            is_backup: manifest.compacted_to.is_some(),
         };
         for object in listed {
             let is_planted = planted::is(Bug::SweepByEpochAlone) && object.name().writer < manifest.writer;
@@ -80,8 +82,12 @@ impl Survey {
     }
 
     fn may_delete(&self, name: ObjectName) -> bool {
-        self.first_writer.is_none_or(|first| name.writer >= first)
-            && (name.writer.generation == self.generation || self.released.contains(&name.base_offset))
+        let is_released = self.released.contains(&name.base_offset);
+        match self.first_writer {
+            // A backup also releases offsets that have not expired, when it replaces its list.
+            Some(first) if name.writer < first => is_released && !self.is_backup,
+            Some(_) | None => is_released || name.writer.generation == self.generation,
+        }
     }
 
     fn between(&self, from: Offset, below: Offset) -> Vec<ObjectName> {

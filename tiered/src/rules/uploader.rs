@@ -305,6 +305,7 @@ impl Uploader {
             local_start: facts.local_start,
             log_end: facts.end,
             confirmed_end: facts.confirmed.map(|part| part.end),
+            is_unclean: false,
         }
     }
 }

@@ -1,7 +1,9 @@
+use std::collections::BTreeSet;
+
 use types::{LeaderEpoch, Offset, Timestamp};
 
 use super::world::{DELAY_MS, FakeLog, World};
-use crate::format::{Manifest, RandomId, Writer};
+use crate::format::{Manifest, Object, RandomId, Writer};
 use crate::rules::{Action, Claim, Mode, Outcome, Refusal};
 
 const PAUSE_MS: u64 = 1000;
@@ -96,6 +98,7 @@ fn the_sweep_keeps_the_segments_of_a_lost_or_emptied_manifest() {
             local_start: Offset::ZERO,
             log_end: Offset::ZERO,
             confirmed_end: None,
+            is_unclean: false,
         }));
         world.elect(3);
         world.add_segments(5);
@@ -104,6 +107,77 @@ fn the_sweep_keeps_the_segments_of_a_lost_or_emptied_manifest() {
         assert!(world.run().contains("survey"));
         assert_eq!(world.objects, &world.named() | &old);
     }
+}
+
+/// A bucket whose manifest was put back after three more segments. Returns these segments, too.
+fn with_outdated_manifest(mode: Mode, segment_count: usize) -> (World, BTreeSet<Object>) {
+    let mut world = World::new(mode);
+    world.add_segments(segment_count);
+    world.run();
+    let outdated = world.stored.clone();
+    world.add_segments(3);
+    world.run();
+    world.stored = outdated;
+    let unlisted = &world.objects - &world.named();
+    assert_eq!(unlisted.len(), 3);
+    (world, unlisted)
+}
+
+fn run_past_the_sweep(world: &mut World) {
+    for _ in 0..4 {
+        world.run();
+        world.wait(DELAY_MS);
+    }
+    assert_eq!(world.manifest().sweep_at, None);
+}
+
+/// Breaks in production: a manifest is put back and the disk is lost, and the sweep deletes the only copy of the later records.
+/// Or the segments from before an unclean election outlast their deletion.
+#[test]
+fn the_sweep_keeps_the_segments_that_an_unclean_leader_may_lack() {
+    for (mode, segment_count) in [(Mode::Tiered, 300), (Mode::Backup, 2)] {
+        let (mut world, unlisted) = with_outdated_manifest(mode, segment_count);
+        let end = world.manifest().end;
+        world.log.closed.split_off(&(end.0 + 1));
+        (world.log.end, world.log.confirmed) = (end.0, None);
+        world.carry_out(&Action::TakeOver(Claim {
+            writer: Writer {
+                generation: 0,
+                leader_epoch: LeaderEpoch(2),
+            },
+            log_start: Offset::ZERO,
+            local_start: Offset::ZERO,
+            log_end: end,
+            confirmed_end: None,
+            is_unclean: true,
+        }));
+        world.elect(3);
+        world.add_segments(5);
+        world.log.start = end.0 - 10;
+        run_past_the_sweep(&mut world);
+        assert_eq!(world.objects, &world.named() | &unlisted);
+    }
+}
+
+/// Breaks in production: the sweep deletes segments that the followers have already removed from their disks.
+#[test]
+fn the_sweep_keeps_the_segments_of_a_manifest_that_the_log_has_seen() {
+    let (mut world, unlisted) = with_outdated_manifest(Mode::Tiered, 2);
+    world.add_segments(1);
+    // The leader's next write fails. Until it has taken over again, the log has the later end.
+    let confirmed = world.log.confirmed.take();
+    let write = Action::TakeOver(Claim {
+        writer: world.manifest().writer,
+        log_start: Offset::ZERO,
+        local_start: Offset::ZERO,
+        log_end: Offset(world.log.end),
+        confirmed_end: confirmed.map(|part| part.end),
+        is_unclean: false,
+    });
+    let outcome = world.carry_out(&write);
+    world.answer(write, outcome);
+    run_past_the_sweep(&mut world);
+    assert_eq!(world.objects, &world.named() | &unlisted);
 }
 
 /// Breaks in production: a restored cluster deletes a segment that only the bucket has, or keeps those that a user has deleted.
@@ -168,6 +242,7 @@ fn a_missing_short_or_later_manifest_is_not_taken_over() {
             local_start: Offset(local_start),
             log_end: Offset(30),
             confirmed_end: confirmed_end.map(Offset),
+            is_unclean: false,
         };
         let found = found.map(|(writer, end)| Manifest::empty(writer, RandomId(1), Offset(end)));
         claim

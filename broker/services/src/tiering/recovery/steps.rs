@@ -70,7 +70,9 @@ impl Recovery<'_> {
             generation: restored.map_or(0, |restored| restored.generation),
             leader_epoch: epoch,
         };
-        let claim = Claim::of(writer, log);
+        // The first leader of a restored topic has no predecessor in its generation.
+        let is_unclean = restored.is_none_or(|restored| epoch > LeaderEpoch(restored.leader_epoch));
+        let claim = Claim::of(writer, log, is_unclean);
         let taken = match config.remote.is_drill() {
             true => Ok(drill::manifest(&recovery.catalog, writer).await?),
             false => take_over(remote, &recovery.catalog, claim)
