@@ -72,7 +72,7 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 53] = [
+static SCENARIOS: [Entry; 54] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<follower_stream::FollowerStream>(),
@@ -116,6 +116,7 @@ static SCENARIOS: [Entry; 53] = [
     Entry::of::<full_store::FullStore>(),
     Entry::of::<full_disk::FullDisk>(),
     Entry::of::<liveness::Liveness>(),
+    Entry::of::<tiering::OtherUrl>(),
     Entry::of::<tiering::LongOutage>(),
     Entry::of::<tiering::Tiered>(),
     Entry::of::<restore::Restore>(),

@@ -67,7 +67,7 @@ impl Services {
         if node.config.is_dedicated_controller() {
             return Services(Arc::new([]));
         }
-        let tiering = node.remote.clone().map(TieredStorage::boxed);
+        let tiering = (node.remote.clone()).map(|remote| TieredStorage::boxed(remote, node.id));
         let registry = node.registry.clone().map(SchemaRegistry::boxed);
         let mirrors = Some(Mirrors::boxed());
         let balancing = Some(Balancing::boxed(node));

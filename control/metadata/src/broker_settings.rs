@@ -74,6 +74,22 @@ pub fn compare(image: &ClusterImage) -> SettingsComparison {
     comparison
 }
 
+/// The values of a setting that needs a restart, unless more brokers have the value of `own` than any other. Fenced brokers count, so
+/// that an outage does not change the result. Brokers without a value do not.
+pub fn outvoted(image: &ClusterImage, own: BrokerId, setting: &str) -> Option<SettingDifference> {
+    let mut by_value: BTreeMap<String, BTreeSet<i32>> = BTreeMap::new();
+    for broker in image.brokers().values() {
+        let value = registered(broker).and_then(|mut settings| settings.remove(setting));
+        if let Some(value) = value.filter(|value| !value.is_empty()) {
+            by_value.entry(value).or_default().insert(broker.id.0);
+        }
+    }
+    let own_count = by_value.values().find(|ids| ids.contains(&own.0))?.len();
+    let is_rival = |ids: &BTreeSet<i32>| !ids.contains(&own.0) && ids.len() >= own_count;
+    let has_rival = by_value.values().any(is_rival);
+    has_rival.then(|| difference(setting.to_owned(), by_value, image))
+}
+
 pub(crate) fn registered(broker: &BrokerImage) -> Option<Overrides> {
     let mut features = broker.features.iter();
     let text = features.find_map(|feature| feature.name.strip_prefix(FEATURE_PREFIX))?;

@@ -34,6 +34,7 @@ const ROUND: &[(&str, u64)] = &[
     ("mirror", 8),
     ("balance", 8),
     ("move-rate", 1),
+    ("other-url", 3),
     ("bucket-outage", 1),
     ("isolation", 10),
     ("suspension", 10),

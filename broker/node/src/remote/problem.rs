@@ -23,6 +23,10 @@ pub enum Problem {
         generation: u64,
         cluster_id: String,
     },
+    #[error(
+        "{0}. Only brokers with the most common URL write: correct it, or unregister the brokers that are gone"
+    )]
+    OtherUrl(String),
     #[error("{0}")]
     Invalid(String),
 }

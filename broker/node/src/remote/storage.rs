@@ -2,10 +2,11 @@
 
 use std::mem::discriminant;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use config::RemoteConfig;
+use config::{RemoteConfig, SettingDifference};
+use reactor::sync::lock;
 use tiered::bucket::Bucket;
 use tiered::owner::Owner;
 use tiered::read::{FetchQuota, ReadCounters};
@@ -29,6 +30,8 @@ pub struct RemoteStorage {
     /// Changes only under the lock of `problem`, and is true only without a problem.
     is_writable: AtomicBool,
     problem: Mutex<Option<Problem>>,
+    /// A [`Problem::OtherUrl`]. No check of the bucket ends it.
+    other_url: Mutex<Option<Problem>>,
 }
 
 impl RemoteStorage {
@@ -43,17 +46,28 @@ impl RemoteStorage {
             cluster_id: cluster_id.to_owned(),
             is_writable: AtomicBool::new(false),
             problem: Mutex::new(None),
+            other_url: Mutex::new(None),
         }
     }
 
     /// Whether the broker may write and delete objects. Reads need no check. An outage after the checks does not change this.
     pub fn is_writable(&self) -> bool {
-        self.is_writable.load(Relaxed)
+        self.is_writable.load(Relaxed) && lock(&self.other_url).is_none()
     }
 
     /// Why the bucket is not writable. `None` also until the first check ends.
     pub fn problem(&self) -> Option<Problem> {
-        self.lock().clone()
+        match self.lock().clone() {
+            superseded @ Some(Problem::Superseded { .. }) => superseded,
+            problem => lock(&self.other_url).clone().or(problem),
+        }
+    }
+
+    /// Stops all writes while the cluster has another URL than this broker.
+    ///
+    /// Timeline of the loss otherwise: this broker uploads a new partition to the wrong place, and all replicas delete those segments.
+    pub fn set_url_difference(&self, difference: Option<SettingDifference>) {
+        *lock(&self.other_url) = difference.map(|difference| Problem::OtherUrl(difference.to_string()));
     }
 
     /// Reads `owner.json`. If a restore has raised its generation, all writes of this broker stop for good.
@@ -133,6 +147,6 @@ impl RemoteStorage {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Problem>> {
-        self.problem.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.problem)
     }
 }

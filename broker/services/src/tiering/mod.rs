@@ -16,28 +16,43 @@ mod recovery;
 mod takeover;
 mod uploads;
 
+use std::mem::replace;
 use std::rc::Rc;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
+use metadata::broker_settings;
+use metadata::image::ClusterImage;
 use node::metrics::Snapshot;
 use node::remote::RemoteStorage;
+use reactor::sync::lock;
 use shard::Shard;
+use types::{BrokerEpoch, BrokerId};
 
 use crate::{Broker, Ready, Service};
 
-pub struct TieredStorage(Arc<RemoteStorage>);
+pub struct TieredStorage {
+    remote: Arc<RemoteStorage>,
+    own: BrokerId,
+    /// The number of brokers and their latest epoch, when their URLs were last compared. Each registration changes one of them.
+    compared: Mutex<(usize, Option<BrokerEpoch>)>,
+}
 
 impl TieredStorage {
-    pub fn boxed(remote: Arc<RemoteStorage>) -> Box<dyn Service> {
-        Box::new(TieredStorage(remote))
+    pub fn boxed(remote: Arc<RemoteStorage>, own: BrokerId) -> Box<dyn Service> {
+        let compared = Mutex::default();
+        Box::new(TieredStorage {
+            remote,
+            own,
+            compared,
+        })
     }
 }
 
 impl Service for TieredStorage {
     /// Is ready at once: a broker serves while its bucket is unreachable.
     fn start(&self, broker: &Broker<'_>) -> Ready {
-        reactor::spawn(self.0.clone().watch(broker.node.id)).detach();
-        let remote = self.0.clone();
+        reactor::spawn(self.remote.clone().watch(broker.node.id)).detach();
+        let remote = self.remote.clone();
         drop(
             broker
                 .main
@@ -46,12 +61,21 @@ impl Service for TieredStorage {
         Box::pin(async { Ok(None) })
     }
 
+    fn follow(&self, image: &Arc<ClusterImage>) {
+        let brokers = image.brokers();
+        let registrations = (brokers.len(), brokers.values().map(|broker| broker.epoch).max());
+        if replace(&mut *lock(&self.compared), registrations) != registrations {
+            let difference = broker_settings::outvoted(image, self.own, config::REMOTE_URL);
+            self.remote.set_url_difference(difference);
+        }
+    }
+
     fn collect(&self, out: &mut Snapshot) {
-        metrics::collect(&self.0, out);
+        metrics::collect(&self.remote, out);
     }
 
     fn warnings(&self) -> String {
-        metrics::warnings(&self.0)
+        metrics::warnings(&self.remote)
     }
 }
 
