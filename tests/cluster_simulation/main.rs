@@ -72,7 +72,7 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 54] = [
+static SCENARIOS: [Entry; 55] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<follower_stream::FollowerStream>(),
@@ -121,6 +121,7 @@ static SCENARIOS: [Entry; 54] = [
     Entry::of::<tiering::Tiered>(),
     Entry::of::<restore::Restore>(),
     Entry::of::<costs::ManyShards>(),
+    Entry::of::<mirror::MirrorCompaction>(),
     Entry::of::<mirror::Mirror>(),
     Entry::of::<balance::MoveRate>(),
     Entry::of::<balance::Balance>(),

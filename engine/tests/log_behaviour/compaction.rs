@@ -145,7 +145,7 @@ fn a_purge_waits_for_replicas_and_for_the_time_and_is_remembered() {
             builder.append(NOW, Some(key), value);
             produce(&log, builder).await;
             log.roll(NOW).await.unwrap();
-            log.compact_with(Timestamp(NOW.0 + after_ms), purging)
+            log.compact_with(Timestamp(NOW.0 + after_ms), purging, log.end_offset())
                 .await
                 .unwrap()
                 .unwrap();

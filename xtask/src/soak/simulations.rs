@@ -32,6 +32,7 @@ const ROUND: &[(&str, u64)] = &[
     ("tiered", 10),
     ("restore", 10),
     ("mirror", 8),
+    ("mirror-compaction", 1),
     ("balance", 8),
     ("move-rate", 1),
     ("other-url", 3),

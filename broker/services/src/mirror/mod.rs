@@ -7,10 +7,12 @@
 //! | `link_task/` | main thread of the controller's broker | for each link, runs `catalog` and `groups`, promotions and failovers |
 //! | `catalog/` | main thread | copies topics, configs, ACLs and quotas |
 //! | `groups/` | main thread | copies the offsets of groups |
+//! | `compaction` | main thread | asks the source before this broker compacts a mirror |
 //! | `copy/` | each shard | fetches the records from the source, and appends them |
 //! | `source`, `source_marks`, `local` | | connections to the source, and to this cluster |
 
 mod catalog;
+mod compaction;
 mod copy;
 mod groups;
 mod host;

@@ -12,6 +12,7 @@
 
 mod bootstrap;
 mod commits;
+mod compactable;
 pub mod damage;
 mod damage_repair;
 mod destination;
@@ -77,6 +78,7 @@ pub struct Replication {
     pub role_changes: role_changes::RoleChanges,
     pub throttles: Throttles,
     pub damaged: damage::DamagedReplicas,
+    pub compactable: compactable::CompactableEnds,
     pub log_reports: log_reports::LogReports,
 }
 

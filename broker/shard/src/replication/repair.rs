@@ -188,6 +188,7 @@ pub(super) async fn change_log(
     change: Change<'_>,
 ) -> Result<Offset, RepairError> {
     shard.moves.truncation_begins(&partition.id);
+    shard.replication.compactable.forget(&partition.id);
     let log = &partition.log;
     let end = match change {
         Change::TruncateTo(to) => log.truncate_diverged(to).await?,

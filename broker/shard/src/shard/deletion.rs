@@ -82,6 +82,7 @@ fn enqueue(shard: &Rc<Shard>, image: &ClusterImage, topic: &TopicImage, only: Op
 fn take_slot(shard: &Shard, topic: &TopicImage, key: TopicIdPartition) -> Option<Slot> {
     shard.replication.fetchers.unfollow(&key);
     shard.replication.damaged.forget(&key);
+    shard.replication.compactable.forget(&key);
     shard.moves.cancel(&key);
     let slot = shard.partitions.slots.borrow_mut().remove(&key)?;
     shard.coordinators.unload(&topic.name, key.partition);

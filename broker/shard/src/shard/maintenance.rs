@@ -8,7 +8,7 @@ use engine::clock::MajorityTime;
 use engine::log::ReadError;
 use engine::planted::{self, Bug};
 use engine::upkeep::{CompactError, Purging, ScrubRules};
-use types::Timestamp;
+use types::{Offset, Timestamp};
 
 use super::log_directory::{erase_old_journals, open_journal};
 use super::{Shard, ShardId, failed_logs, files, idle, orphan_journals, strays};
@@ -164,11 +164,20 @@ pub(super) async fn clean_partition(shard: &Shard, partition: &Partition) {
     partition.cleaner_due_ms.set(i64::MAX);
     partition.cleaner_seen.set(partition.log.cleanable_end());
     let now = Timestamp(reactor::wall_ms());
-    match partition.log.compact_with(now, purging(shard, partition)).await {
+    let (purging, below) = (purging(shard, partition), compactable_end(shard, partition));
+    match partition.log.compact_with(now, purging, below).await {
         Ok(Some(compacted)) => shard.metrics.upkeep.compacted(&compacted),
         Ok(None) => {}
         Err(CompactError::Offline(fault)) if fault.is_gone() => {}
         Err(error) => report(partition, &error, "compaction"),
+    }
+}
+
+/// The source of a mirror may have stopped compacting since its configs were copied.
+fn compactable_end(shard: &Shard, partition: &Partition) -> Offset {
+    match &partition.config().mirror {
+        Some(mark) if mark.phase.is_read_only() => shard.replication.compactable.of(&partition.id),
+        Some(_) | None => Offset(i64::MAX),
     }
 }
 

@@ -109,14 +109,12 @@ pub fn refresh(shard: &Rc<Shard>, image: &ClusterImage, changed: &BTreeSet<Confi
 /// of the broker's rate.
 pub fn log_config(shard: &Shard, config: &TopicConfig, dynamic: &BrokerDynamic) -> LogConfig {
     let shard_count = shard.router.shard_count();
-    // The configs of a mirror arrive later than its records. So it deletes only up to the source's log start, and compacts only records
-    // that are older than two copies of the configs.
+    // The configs of a mirror arrive later than its records. So it deletes only up to the source's log start.
     let is_mirror = config
         .mirror
         .as_ref()
         .is_some_and(|mark| mark.phase.is_read_only());
     let retention = |limit: Option<u64>| limit.filter(|_| !is_mirror).map_or(-1, ms);
-    let configs_age_ms = u64::from(is_mirror) * shard.node.config.mirror.refresh_ms.saturating_mul(2);
     LogConfig {
         segment_bytes: config.segment_bytes,
         segment_ms: ms(config.segment_ms),
@@ -137,7 +135,7 @@ pub fn log_config(shard: &Shard, config: &TopicConfig, dynamic: &BrokerDynamic) 
         flush_ms: config.flush_ms.map_or(i64::MAX, ms),
         message_timestamp_type: timestamp_type(config),
         delete_retention_ms: ms(config.delete_retention_ms),
-        min_compaction_lag_ms: ms(config.min_compaction_lag_ms.max(configs_age_ms)),
+        min_compaction_lag_ms: ms(config.min_compaction_lag_ms),
         max_compaction_lag_ms: config.max_compaction_lag_ms.map_or(i64::MAX, ms),
         min_cleanable_dirty_ratio: config.min_cleanable_dirty_ratio,
         file_delete_delay_ms: ms(config.file_delete_delay_ms),

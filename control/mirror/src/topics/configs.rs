@@ -10,7 +10,9 @@
 //! | [`is_local_to_mirror`] | nothing, except [`ConfigRules::local_of_new`] |
 //! | others | the topic's override. Inherited values only tune the source's brokers |
 
-use config::{ConfigView, Detail, Overrides, Owner, REMOTE_STORAGE_ENABLE, Value, is_local_to_mirror};
+use config::{
+    ConfigView, Detail, Overrides, Owner, REMOTE_STORAGE_ENABLE, TopicConfig, Value, is_local_to_mirror,
+};
 use types::LeanCollect;
 
 use crate::Omission;
@@ -81,6 +83,9 @@ const KEEPING: [(&str, &str); 3] = [
 
 /// Topic configs that decide when compaction may remove a record.
 const COMPACTING: [&str; 2] = ["delete.retention.ms", "min.compaction.lag.ms"];
+
+/// The configs that [`compacts_as_much`] needs.
+pub const COMPACTION_CONFIGS: [&str; 3] = ["cleanup.policy", COMPACTING[0], COMPACTING[1]];
 
 const MIN_INSYNC: &str = "min.insync.replicas";
 const UNCLEAN: &str = "unclean.leader.election.enable";
@@ -281,6 +286,17 @@ impl ConfigRules {
             .get(name)
             .is_some_and(|default| is_same(name, text, default))
     }
+}
+
+/// Whether the source's compaction may remove every record that the mirror's may.
+pub fn compacts_as_much(source: &[SourceConfig], mirror: &TopicConfig) -> bool {
+    let own = [mirror.delete_retention_ms, mirror.min_compaction_lag_ms];
+    let keeps_longer = |(name, own_ms): (&str, u64)| {
+        let ms = value_of(source, name).and_then(|text| text.trim().parse::<u64>().ok());
+        ms > Some(own_ms)
+    };
+    value_of(source, "cleanup.policy").is_some_and(|policy| policy.contains("compact"))
+        && !COMPACTING.into_iter().zip(own).any(keeps_longer)
 }
 
 fn value_of<'a>(source: &'a [SourceConfig], name: &str) -> Option<&'a str> {

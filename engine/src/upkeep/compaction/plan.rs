@@ -33,6 +33,7 @@ pub(super) fn plan_compaction(
     state: &mut State,
     now: Timestamp,
     purging: Purging,
+    below: Offset,
 ) -> Result<Option<Plan>, ScanError> {
     if !state.config.cleanup_policy.compact {
         return Ok(None);
@@ -41,6 +42,7 @@ pub(super) fn plan_compaction(
     let in_log = cleaned_to.filter(|cleaned| (start..=state.end_offset()).contains(cleaned));
     let first_dirty = in_log.unwrap_or(start);
     let uncleanable = first_uncleanable(state, first_dirty, state.config.clock.earliest(now))?;
+    let uncleanable = uncleanable.min(state.segments.floor(below));
     let (mut clean_bytes, mut dirty_bytes) = (0, 0);
     let mut first_dirty_segment = None;
     for source in sources(state, uncleanable) {

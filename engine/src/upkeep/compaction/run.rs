@@ -21,14 +21,15 @@ const SYNC_AGAIN_AFTER: Duration = Duration::from_millis(100);
 impl Log {
     /// Compacts the log if it is due. `None` if it is not due, or if a compaction is already running.
     pub async fn compact(&self, now: Timestamp) -> Result<Option<Compacted>, CompactError> {
-        self.compact_with(now, Purging::Allowed).await
+        self.compact_with(now, Purging::Allowed, Offset(i64::MAX)).await
     }
 
-    /// [`Log::compact`] for a log with other replicas, which may still need its tombstones and markers.
+    /// [`Log::compact`] for a log with other replicas, which may still need its tombstones and markers. It ends at `below` or earlier.
     pub async fn compact_with(
         &self,
         now: Timestamp,
         purging: Purging,
+        below: Offset,
     ) -> Result<Option<Compacted>, CompactError> {
         let plan = {
             let mut state = self.state_mut();
@@ -36,7 +37,7 @@ impl Log {
             if !state.compaction.begin() {
                 return Ok(None);
             }
-            let plan = plan_compaction(&mut state, now, purging);
+            let plan = plan_compaction(&mut state, now, purging, below);
             plan.map_err(|error| compact_error(&state, state.offsets.log_start(), error))
         };
         let guard = Running(self);

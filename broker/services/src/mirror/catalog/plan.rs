@@ -24,7 +24,7 @@ use super::{ConfigRefresh, SourceTopics, TopicsOutcome, adoption};
 use crate::mirror::source::problem_of;
 
 /// The configs of one topic take about 2 KiB in a response.
-const TOPICS_PER_REQUEST: usize = 200;
+pub const TOPICS_PER_REQUEST: usize = 200;
 /// Hides the round trips to a distant source.
 const REQUESTS_IN_FLIGHT: usize = 4;
 /// Partitions that a topic gains in one pass.
@@ -352,7 +352,7 @@ pub(super) fn with_view<T>(node: &Node, image: &ClusterImage, read: impl FnOnce(
     ))
 }
 
-pub(super) fn source_config(entry: ConfigEntry) -> SourceConfig {
+pub fn source_config(entry: ConfigEntry) -> SourceConfig {
     SourceConfig {
         is_override: entry.source == ConfigSource::Topic,
         is_set: entry.is_set(),

@@ -1,4 +1,4 @@
-//! Runs one task for each link while this broker is the controller.
+//! Runs one task for each link while this broker is the controller, and the task of `compaction` while there is a link.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -12,7 +12,7 @@ use types::Offset;
 
 use super::task::{LinkTask, LinkView};
 use crate::mirror::host::Host;
-use crate::mirror::local;
+use crate::mirror::{compaction, local};
 
 /// The session and the controller can change without a new image.
 const CONTROLLER_POLL: Duration = Duration::from_millis(500);
@@ -28,7 +28,7 @@ struct RunningTask {
 
 /// Runs until the shards end. `images` has a message when there is a new image, but only while there is a link.
 pub async fn supervise(host: Rc<Host>, mut images: mailbox::Receiver<()>) {
-    let mut running = BTreeMap::new();
+    let (mut running, mut compaction) = (BTreeMap::new(), None::<Task<()>>);
     while let Some(image) = local::image(&host.main).await {
         let mut links = Vec::from_iter(mirror_links(&image));
         let has_links = !links.is_empty();
@@ -40,7 +40,11 @@ pub async fn supervise(host: Rc<Host>, mut images: mailbox::Receiver<()>) {
             follow(&host, &mut running, &image, link);
         }
         drop(image);
+        if let Some(task) = compaction.take_if(|task| !has_links || task.is_finished()) {
+            task.abort();
+        }
         if has_links {
+            compaction.get_or_insert_with(|| reactor::spawn(compaction::run(host.clone())));
             reactor::sleep(IMAGE_PAUSE).await;
             let _image_or_timeout = reactor::timeout(CONTROLLER_POLL, images.recv()).await;
         } else {

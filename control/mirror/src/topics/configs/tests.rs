@@ -201,3 +201,23 @@ fn tiered_mirrors_get_valid_local_limits() {
         overrides(&[tiered, ("local.retention.ms", "-2")])
     );
 }
+
+/// Breaks in production: the mirror compacts by configs that the source has just replaced, or never compacts.
+#[test]
+fn a_mirror_compacts_only_while_its_source_keeps_no_more() {
+    let compacted = ("cleanup.policy", "compact");
+    let (broker, none) = (
+        BrokerConfig::from_settings(Settings::default()).unwrap().0,
+        Overrides::new(),
+    );
+    let mirror = ConfigView::new(&broker, &none, &none).topic(&overrides(&[compacted]));
+    let allows = |own: Pairs<'_>| compacts_as_much(&source(&[], own), &mirror);
+    assert!(allows(&[compacted]));
+    assert!(allows(&[
+        ("cleanup.policy", "compact,delete"),
+        ("delete.retention.ms", "1")
+    ]));
+    assert!(!allows(&[]));
+    assert!(!allows(&[compacted, ("min.compaction.lag.ms", "1")]));
+    assert!(!allows(&[compacted, ("delete.retention.ms", "86400001")]));
+}
