@@ -72,7 +72,7 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 55] = [
+static SCENARIOS: [Entry; 56] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<follower_stream::FollowerStream>(),
@@ -125,6 +125,7 @@ static SCENARIOS: [Entry; 55] = [
     Entry::of::<mirror::Mirror>(),
     Entry::of::<balance::MoveRate>(),
     Entry::of::<balance::Balance>(),
+    Entry::of::<damage::ScatteredDamage>(),
     Entry::of::<damage::RepairRetry>(),
     Entry::of::<damage::Damage>(),
     Entry::of::<faults::Faults>(),

@@ -62,6 +62,7 @@ const ROUND: &[(&str, u64)] = &[
     ("outdated-copy", 3),
     ("wrong-address", 3),
     ("late-witness", 3),
+    ("scattered-damage", 3),
     ("repair-retry", 1),
     ("damaged-offsets", 3),
     ("checkpoint", 10),

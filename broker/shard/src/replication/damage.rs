@@ -52,6 +52,8 @@ pub struct DamagedReplicas {
     pub(super) report_turns: Budget,
     /// The leader keeps one fetch session for the repairs of a shard.
     pub(super) refetch_turn: Budget,
+    /// Salvage has its own session, because a repair may wait for the salvage of another broker.
+    pub(super) salvage_turn: Budget,
 }
 
 #[derive(Default)]
@@ -108,6 +110,7 @@ impl Default for DamagedReplicas {
             repair_count: Cell::new(0),
             report_turns: Budget::new(REPORTS_AT_ONCE),
             refetch_turn: Budget::new(1),
+            salvage_turn: Budget::new(1),
         }
     }
 }
@@ -295,7 +298,7 @@ impl DamagedReplicas {
         );
         out.counter(
             "replica_repairs",
-            "Damaged replicas that were repaired from their leader.",
+            "Damaged replicas that were repaired from another replica.",
             &[],
             self.repair_count.get(),
         );

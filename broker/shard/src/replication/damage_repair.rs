@@ -19,6 +19,7 @@ use types::{Backoff, BrokerId, Offset, TopicIdPartition};
 
 use super::damage::{self, DamagedReplicas, Entry, Stage, can_repair, is_overdue};
 use super::refetch::{Refetch, RefetchError};
+use super::salvage::{self, Salvaged};
 use crate::partition::Partition;
 use crate::shard::Shard;
 
@@ -27,6 +28,9 @@ const BACKOFF: Backoff = Backoff::from_millis(20, 500);
 
 /// After this time an abandoned repair is tried again: a replica with the records may have returned. A guess.
 const TRY_AGAIN_AFTER: Duration = Duration::from_secs(600);
+
+/// The other replicas are asked this often for the same bad ranges. A guess.
+const SALVAGE_EVERY: Duration = Duration::from_secs(3);
 
 /// Runs until the entry with this number has ended, or another one has replaced it.
 pub(super) async fn run(shard: Rc<Shard>, key: TopicIdPartition, number: u64) {
@@ -38,6 +42,8 @@ pub(super) async fn run(shard: Rc<Shard>, key: TopicIdPartition, number: u64) {
         failing_since: None,
         all_active_since: None,
         asked_for: Vec::new(),
+        asked_at: None,
+        salvaged: Salvaged::default(),
     };
     let mut backoff = BACKOFF;
     while let Some((entry, partition)) = repair.current() {
@@ -68,8 +74,10 @@ struct Repair<'a> {
     failing_since: Option<Instant>,
     /// Since when all replicas are alive, as far as this task has looked.
     all_active_since: Option<Instant>,
-    /// The bad ranges that the log had when this repair was abandoned.
+    /// The bad ranges for which the other replicas were last asked, the time of their answers, and the result.
     asked_for: Vec<BadRange>,
+    asked_at: Option<Instant>,
+    salvaged: Salvaged,
 }
 
 impl Repair<'_> {
@@ -102,7 +110,7 @@ impl Repair<'_> {
         partition.filter(|_| self.current().is_some())
     }
 
-    async fn report(&self, entry: &Entry, partition: &PartitionImage) {
+    async fn report(&mut self, entry: &Entry, partition: &PartitionImage) {
         let (own, is_loss) = (self.shard.node.id, entry.loss.is_some());
         let reported = if is_loss {
             Stage::Reported
@@ -144,8 +152,15 @@ impl Repair<'_> {
     }
 
     /// No other replica can take over, so this one serves what it has.
-    async fn lead_on(&self, partition: &PartitionImage) {
+    async fn lead_on(&mut self, partition: &PartitionImage) {
         let Some(opened) = self.open().await else { return };
+        let had_flaw = opened.log.first_flaw().is_some();
+        if self.salvage(&opened, partition).await.is_none() {
+            return;
+        }
+        if had_flaw && opened.log.first_flaw().is_none() {
+            self.note_repaired(&opened);
+        }
         // A follower that has got beyond the damage has the records, and will take over.
         let from = opened.log.first_flaw().map(|flaw| flaw.offsets().start);
         if opened.leading(|leader| leader.followers().all(|follower| follower.offset <= from)) == Some(true) {
@@ -158,6 +173,27 @@ impl Repair<'_> {
             self.enter(Stage::CatchingUp);
             self.damaged.end(&self.key);
         }
+    }
+
+    /// Patches the bad ranges that any replica can supply. `None` if the repair or the leader epoch has ended meanwhile.
+    async fn salvage(&mut self, opened: &Rc<Partition>, partition: &PartitionImage) -> Option<()> {
+        let mut ranges = opened.log.bad_ranges();
+        let is_recent = |at| reactor::now().saturating_since(at) < SALVAGE_EVERY;
+        if ranges != self.asked_for || !self.asked_at.is_some_and(is_recent) {
+            self.asked_for.clone_from(&ranges);
+            // A leader would ask for these as long as it leads.
+            ranges
+                .retain(|range| !(opened.leads() && self.damaged.is_given_up(&self.key, range.first_offset)));
+            self.salvaged = salvage::run(self.shard, opened, partition, ranges).await;
+            self.asked_at = Some(reactor::now());
+        }
+        let (_, current) = self.current()?;
+        (current.leader_epoch == partition.leader_epoch).then_some(())
+    }
+
+    fn note_repaired(&self, opened: &Partition) {
+        self.damaged.note_repaired();
+        tracing::info!(topic = %opened.topic, partition = self.key.partition.0, "a damaged replica is repaired, and in sync again");
     }
 
     /// Gives up each bad range before whose end all followers fetch. None of them has its records, and none could ever get in sync.
@@ -275,16 +311,17 @@ impl Repair<'_> {
         }
         // A replica that has just returned gets its time, too. Otherwise nothing would be given up before the next attempt.
         let is_waiting = self.all_active_since.is_some() && !self.have_all_had_time();
-        if !is_overdue(*self.failing_since.get_or_insert_with(reactor::now)) || is_waiting {
+        let is_last = is_overdue(*self.failing_since.get_or_insert_with(reactor::now)) && !is_waiting;
+        if self.salvage(&opened, partition).await.is_none() || !is_last || opened.log.first_flaw().is_none() {
             return;
         }
-        self.accept_gap(&opened);
-        self.asked_for = opened.log.bad_ranges();
-        opened.log.set_scrub_paused(true);
-        let refetch = Refetch::new(self.shard, &opened, leader, partition.leader_epoch);
-        let salvaged = refetch.salvage().await;
-        opened.log.set_scrub_paused(false);
-        let Ok(mut lost) = salvaged else { return };
+        if !self.salvaged.is_held_elsewhere {
+            self.accept_gap(&opened);
+        }
+        let remaining = opened.log.bad_ranges();
+        self.salvaged.lost.retain(|range| remaining.contains(range));
+        let lost = self.salvaged.lost.iter();
+        let mut lost = Vec::from_iter(lost.map(|range| range.first_offset..range.next_offset));
         if planted::is(Bug::OnlyFirstRangeGivenUp) {
             lost.truncate(1);
         }
@@ -309,15 +346,12 @@ impl Repair<'_> {
             .and_then(|loss| loss.not_recovered(&opened.log))
         {
             Some(offsets) => self.damaged.note_lost(self.shard, self.key, offsets),
-            None => {
-                self.damaged.note_repaired();
-                tracing::info!(topic = %opened.topic, partition = self.key.partition.0, "a damaged replica is repaired, and in sync again");
-            }
+            None => self.note_repaired(&opened),
         }
     }
 
     /// Ends an abandoned repair if retention has removed the damage, or if it is time to begin another one.
-    async fn end_if_due(&self, entry: &Entry, partition: &PartitionImage) {
+    async fn end_if_due(&mut self, entry: &Entry, partition: &PartitionImage) {
         // No leader was asked if this was the only replica. A new one then waits at the damage.
         let was_alone = self.failing_since.is_none();
         // A coordinator finds a later bad range only when it has passed the earlier ones, and then waits there.
@@ -326,15 +360,22 @@ impl Repair<'_> {
             ranges.iter().any(|range| !self.asked_for.contains(range)) && !planted::is(Bug::LaterRangeWaits)
         });
         let has_waited = reactor::now().saturating_since(entry.found_at) >= TRY_AGAIN_AFTER;
-        let is_due = (was_alone || has_new_range || has_waited) && can_repair(&self.shard.image(), partition);
+        let own = self.shard.node.id;
+        let must_hand_over = partition.leader == Some(own) && self.salvaged.is_held_elsewhere;
+        let is_due = (was_alone || has_new_range || has_waited || must_hand_over)
+            && can_repair(&self.shard.image(), partition);
         // Only an open log begins a repair, and an idle one has closed by now.
         let opened = match is_due && !planted::is(Bug::ClosedLogNotRepaired) {
             true => self.open().await,
             false => self.shard.partitions.opened(&self.key),
         };
-        if let Some(opened) = opened.filter(|opened| is_due || opened.log.first_flaw().is_none()) {
+        let Some(opened) = opened else { return };
+        if is_due || opened.log.first_flaw().is_none() {
             self.damaged.end(&self.key);
             damage::check(self.shard, &opened);
+        } else if opened.leads() && partition.isr == [own] && !was_alone {
+            // A follower that has just returned may have the records, and be about to discard them.
+            self.salvage(&opened, partition).await;
         }
     }
 }

@@ -101,7 +101,7 @@ impl Fetchers {
     pub(super) fn hand_over(&self, shard: &Rc<Shard>, fetcher: &Fetcher) {
         let other = match fetcher.purpose {
             Purpose::CatchUp => Purpose::Replication,
-            Purpose::Replication | Purpose::Repair => Purpose::CatchUp,
+            Purpose::Replication | Purpose::Repair | Purpose::Salvage => Purpose::CatchUp,
         };
         let leaving = fetcher.leaving.borrow().clone();
         for key in leaving {

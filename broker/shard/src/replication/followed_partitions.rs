@@ -19,7 +19,7 @@ use types::{BrokerEpoch, BrokerId, Offset, Timestamp, TopicIdPartition};
 
 use super::follower_position::{Position, Progress};
 use super::follower_read::{FollowerRead, ReadResult, current_watermarks};
-use super::leader_session::REPAIR_SUFFIX;
+use super::leader_session::{REPAIR_SUFFIX, SALVAGE_SUFFIX};
 use super::leader_throttle::ThrottledRead;
 use super::throttles::Turns;
 use crate::fetch::read::PartitionRead;
@@ -116,6 +116,7 @@ pub struct FollowedPartitions {
     sends_watermarks_at_once: bool,
     /// The follower asks for records that are damaged in its log. Its positions acknowledge nothing.
     is_repair: bool,
+    is_salvage: bool,
     is_stream: bool,
 }
 
@@ -171,6 +172,7 @@ impl FollowedPartitions {
             turns: Turns::default(),
             verifying: RefCell::default(),
             is_repair,
+            is_salvage: name.client.ends_with(SALVAGE_SUFFIX),
             unconfirmed: RefCell::default(),
             presence: Arc::default(),
             is_closed: Cell::new(false),
@@ -414,6 +416,7 @@ impl FollowedPartitions {
             turns: &self.turns,
             presence: &self.presence,
             is_repair: self.is_repair,
+            is_salvage: self.is_salvage,
             is_verifying: progress.position.max_bytes < 0 && self.verifying.borrow().contains(&key),
         };
         match read.run(|partition| self.acknowledge(partition, &progress)) {

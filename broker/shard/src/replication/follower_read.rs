@@ -32,6 +32,8 @@ pub(super) struct FollowerRead<'a> {
     pub(super) presence: &'a Arc<()>,
     /// The follower asks for records that are damaged in its log.
     pub(super) is_repair: bool,
+    /// The repair asks for whatever this replica has, and compares the epochs itself: see `super::salvage`.
+    pub(super) is_salvage: bool,
     /// The follower doubts the segment at its position, and its verification has not ended.
     pub(super) is_verifying: bool,
 }
@@ -54,7 +56,7 @@ impl FollowerRead<'_> {
         let (shard, key, position) = (self.shard, self.key, &self.progress.position);
         let refuse = |code| ReadResult::WithoutRecords(PartitionRead::refused(code));
         let opened = shard.partitions.opened(key);
-        let former = match opened.as_ref().is_some_and(|partition| partition.leads()) {
+        let former = match self.is_salvage || opened.as_ref().is_some_and(|partition| partition.leads()) {
             true => None,
             false => leader_transfer::answer(shard, key, self.replica, position),
         };
@@ -68,7 +70,7 @@ impl FollowerRead<'_> {
                 return ReadResult::Nothing;
             }
             // A follower that has a newer image must not make thousands of idle logs open.
-            if tail_end.is_some() || shard.leads_in(key, position) {
+            if self.is_salvage || tail_end.is_some() || shard.leads_in(key, position) {
                 open(shard, *key);
             }
             return ReadResult::AwaitMetadata;
@@ -76,9 +78,13 @@ impl FollowerRead<'_> {
         if !shard.node.log_dirs.get(partition.dir()).is_online() {
             return refuse(ErrorCode::KafkaStorageError);
         }
+        // A salvage must not wait for new records.
+        if self.is_salvage && !has_offset(&partition, Offset(position.offset)) {
+            return refuse(ErrorCode::OffsetOutOfRange);
+        }
         // Wait until both brokers have the same metadata. Then either the follower fetches with a new epoch,
         // or our role changes.
-        if tail_end.is_none() && !acknowledge(&partition) {
+        if tail_end.is_none() && !self.is_salvage && !acknowledge(&partition) {
             return ReadResult::AwaitMetadata;
         }
         let (read, end) = (watermarks(&partition), partition.log.end_offset());
@@ -105,7 +111,7 @@ impl FollowerRead<'_> {
     fn add_records(&self, partition: &Rc<Partition>, mut read: PartitionRead, end: Offset) -> ReadResult {
         let (shard, log, Progress { position, from }) = (self.shard, &partition.log, self.progress);
         let mut max_bytes = position.max_bytes.unsigned_abs();
-        let throttled = ThrottledRead::of(shard, partition, self.replica, from);
+        let throttled = ThrottledRead::of(shard, partition, self.replica, from).filter(|_| !self.is_salvage);
         if let Some(throttled) = &throttled {
             match throttled.max_bytes(self.turns, max_bytes) {
                 Some(allowed_bytes) => max_bytes = allowed_bytes,

@@ -48,6 +48,8 @@ const FETCH: i16 = 1;
 
 /// Ends the client id of a session for [`Purpose::Repair`].
 pub(super) const REPAIR_SUFFIX: &str = "-repair";
+/// Ends the client id of a session for [`Purpose::Salvage`]. Release 0.6.0 takes it for a repair, and answers only as the leader.
+pub(super) const SALVAGE_SUFFIX: &str = "-salvage-repair";
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Purpose {
@@ -57,6 +59,8 @@ pub(super) enum Purpose {
     CatchUp,
     /// The fetches acknowledge nothing: they ask for records inside the follower's log.
     Repair,
+    /// A repair that asks any replica, whatever its role.
+    Salvage,
 }
 
 pub(super) struct LeaderLink {
@@ -100,6 +104,7 @@ impl LeaderLink {
             Purpose::Replication => "",
             Purpose::CatchUp => "-catch-up",
             Purpose::Repair => REPAIR_SUFFIX,
+            Purpose::Salvage => SALVAGE_SUFFIX,
         };
         let name = format!("{BROKER_CLIENT_ID}-{}-{}{suffix}", shard.node.id, shard.id().0);
         Ok(LeaderLink {

@@ -40,6 +40,7 @@ mod repair;
 mod responses;
 mod role_changes;
 mod room;
+mod salvage;
 mod saved_records;
 mod serve;
 mod session;

@@ -18,7 +18,7 @@ use types::{BrokerId, ErrorCode, LeaderEpoch, Offset};
 use super::leader_session::{FetchError, LeaderLink, Purpose};
 use super::loss::Loss;
 use super::repair::{self, Change, RepairError};
-use crate::partition::Partition;
+use crate::partition::{Busy, Partition};
 use crate::shard::Shard;
 
 /// How often to check whether compaction or the scrubber still uses the log.
@@ -55,6 +55,7 @@ pub(super) struct Refetch<'a> {
     pub(super) partition: &'a Rc<Partition>,
     leader: BrokerId,
     pub(super) epoch: LeaderEpoch,
+    purpose: Purpose,
     link: Option<LeaderLink>,
     /// The log start and the high watermark of the leader's last response.
     pub(super) leader_log_start: Option<Offset>,
@@ -73,9 +74,23 @@ impl<'a> Refetch<'a> {
             partition,
             leader,
             epoch,
+            purpose: Purpose::Repair,
             link: None,
             leader_log_start: None,
             leader_high_watermark: Offset::NONE,
+        }
+    }
+
+    /// Any replica takes the place of the leader. Its answers must cause no truncation.
+    pub(super) fn for_salvage(
+        shard: &'a Rc<Shard>,
+        partition: &'a Rc<Partition>,
+        replica: BrokerId,
+        epoch: LeaderEpoch,
+    ) -> Self {
+        Refetch {
+            purpose: Purpose::Salvage,
+            ..Refetch::new(shard, partition, replica, epoch)
         }
     }
 
@@ -114,32 +129,18 @@ impl<'a> Refetch<'a> {
         Ok(())
     }
 
-    /// For a log whose first bad range the leader cannot read: patches the ranges that it can read, and returns the offsets of the others.
-    pub(super) async fn salvage(mut self) -> Result<Vec<Range<Offset>>, RefetchError> {
-        let (shard, partition) = (self.shard, self.partition);
-        let _turn = shard.replication.damaged.refetch_turn.reserve(1).await;
-        let mut lost = Vec::new();
-        for range in partition.log.bad_ranges() {
-            partition.mark_used();
-            let asked = match partition.log.begin_patch_of(range) {
-                Some(patch) => self.patch(patch).await.map(drop),
-                None => self.fetch(range.first_offset).await.map(drop),
-            };
-            match asked {
-                Err(RefetchError::LeaderDamaged) => lost.push(range.first_offset..range.next_offset),
-                asked => asked?,
-            }
+    /// Waits until no other task uses the log.
+    pub(super) async fn await_log(&self) -> Busy<'a> {
+        while self.partition.is_busy() {
+            reactor::sleep(BUSY_CHECK_EVERY).await;
         }
-        Ok(lost)
+        self.partition.mark_busy()
     }
 
     /// Returns whether the leader's batches have filled the range.
-    async fn patch(&mut self, mut patch: Patch) -> Result<bool, RefetchError> {
+    pub(super) async fn patch(&mut self, mut patch: Patch) -> Result<bool, RefetchError> {
         let partition = self.partition;
-        while partition.is_busy() {
-            reactor::sleep(BUSY_CHECK_EVERY).await;
-        }
-        let _busy = partition.mark_busy();
+        let _busy = self.await_log().await;
         loop {
             let Answer::Records(records) = self.fetch(patch.next_offset()).await? else {
                 return Ok(false);
@@ -201,7 +202,7 @@ impl<'a> Refetch<'a> {
         };
         let link = match &mut self.link {
             Some(link) => link,
-            none => none.insert(LeaderLink::connect(self.shard, self.leader, Purpose::Repair).await?),
+            none => none.insert(LeaderLink::connect(self.shard, self.leader, self.purpose).await?),
         };
         let fetched = link.fetch_once(wanted).await?.ok_or(RefetchError::NoRecords)?;
         self.leader_log_start = Some(Offset(fetched.log_start_offset)).filter(|start| start.is_some());

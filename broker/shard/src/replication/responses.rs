@@ -386,7 +386,7 @@ fn append(
             let is_behind = partition.log.end_offset() < high_watermark;
             let is_leaving = match fetcher.purpose {
                 Purpose::CatchUp => !is_behind && !shard.marks.is_copying(&key, shard.node.id),
-                Purpose::Replication | Purpose::Repair => is_behind && is_backlog,
+                Purpose::Replication | Purpose::Repair | Purpose::Salvage => is_behind && is_backlog,
             };
             if is_leaving {
                 fetcher.note_leaving(key);

@@ -24,6 +24,8 @@ pub struct Patch {
     range: BadRange,
     /// The range reaches the end of the file, which may have lost bytes. So the batches may need more or fewer.
     is_open_ended: bool,
+    /// The log may lack the transactions of the range, so their records could pass for committed ones.
+    rejects_transactions: bool,
     position: u64,
     next_offset: Offset,
 }
@@ -64,6 +66,7 @@ impl Patch {
             let fits = batch.base_offset() >= self.next_offset
                 && batch.next_offset() <= range.next_offset
                 && (end <= range.end || may_grow)
+                && !(self.rejects_transactions && batch.attributes().is_transactional())
                 && epoch.is_none_or(|epoch| epoch == batch.leader_epoch());
             if !fits {
                 return PatchProgress::Mismatch;
@@ -106,9 +109,10 @@ impl Log {
         let start = self.local_start_offset();
         let range = self.state().segments.first_bad_range(start)?;
         self.begin_patch_of(range)
+            .filter(|patch| !patch.rejects_transactions)
     }
 
-    /// The patch for one of [`Log::bad_ranges`].
+    /// The patch for one of [`Log::bad_ranges`], as a last resort: the producers may not learn of its batches.
     pub fn begin_patch_of(&self, range: BadRange) -> Option<Patch> {
         let state = self.state();
         let mut quarantines = state.segments.quarantines().iter();
@@ -116,14 +120,13 @@ impl Log {
         let segment = state.segments.closed().get(&base_offset)?;
         // The leader may have removed a tombstone of the gap, whose earlier value this log would keep.
         let is_compacted_gap = range.is_gap() && state.config.cleanup_policy.compact;
-        let is_possible = range.first_offset >= state.offsets.local_start()
-            && state.integrity.allows_patch()
-            && !is_compacted_gap;
+        let is_possible = range.first_offset >= state.offsets.local_start() && !is_compacted_gap;
         is_possible.then_some(Patch {
             base_offset,
             segment_id: segment.id,
             range,
             is_open_ended: range.end == segment.size_bytes && !state.config.cleanup_policy.compact,
+            rejects_transactions: !state.integrity.allows_patch(),
             position: range.position,
             next_offset: range.first_offset,
         })
