@@ -16,8 +16,8 @@ use crate::steps::{self, run};
 use crate::transactional_producer::{Outcomes, TransactionalProducer};
 
 const DELETED: u8 = 1;
-const ABORTED: u8 = 2;
-const BUSY: u8 = 3;
+pub(super) const ABORTED: u8 = 2;
+pub(super) const BUSY: u8 = 3;
 
 /// Two brokers miss a tombstone and an abort marker. The first returns to a leader that has restarted since its compaction, and the
 /// second finds only the first. Then the second is away once more, and returns over a slow link while the purges continue.

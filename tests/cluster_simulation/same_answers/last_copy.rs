@@ -1,24 +1,35 @@
 //! A follower must discard its log, and the only in-sync replica has damage that nobody has noticed.
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use engine::batch::{Batch, Batches};
 use reactor::sim::SimDisk;
 use reactor::sim::seeds::Violation;
 
-use super::absence::{self, Absence};
-use super::clients::run_only;
+use super::absence::{self, ABORTED, Absence, BUSY};
+use super::clients::{check_each_leader, run_only};
 use crate::access::TOPIC;
 use crate::cluster::Cluster;
 use crate::invariants::ACKNOWLEDGED;
 use crate::plan::Plan;
 use crate::scenario::Scenario;
+use crate::steps;
 
-/// The follower has missed a purge. It saves the records that the leader cannot read.
+const UNTIL_REPAIRED: Duration = Duration::from_secs(5);
+/// The follower waits a minute for the leader's repair.
+const UNTIL_SAVED: Duration = Duration::from_secs(60);
+/// Positions in the header of a batch.
+const CRC_AT: u64 = 17;
+const TIMESTAMP_AT: u64 = 34;
+
+/// The follower has missed a purge. The leader takes the damaged batch from it, but not the deleted key beside that batch.
+/// In odd seeds the header is destroyed, so nothing identifies the batch, and the follower saves it in a file.
 pub struct LastCopy;
 
 impl Scenario for LastCopy {
-    const SEEDS: u64 = 3;
+    const SEEDS: u64 = 4;
     const NAME: &'static str = "last-copy";
 
     fn plan(seed: u64) -> Plan {
@@ -30,8 +41,20 @@ impl Scenario for LastCopy {
         absence::purge_alone(cluster, leader)?;
         run_only(cluster, &[leader])?;
         let disk_of = |cluster: &Cluster, broker: usize| cluster.world.disk(cluster.brokers[broker].host);
-        let damaged = flip_first_record(&disk_of(cluster, leader));
+        let disk = disk_of(cluster, leader);
+        let (path, bytes, damaged) = first_record(&disk);
+        if seed.is_multiple_of(2) {
+            disk.flip_bit(&path, bytes.end - 1, 0);
+            run_only(cluster, &[leader, follower])?;
+            steps::step(cluster, UNTIL_REPAIRED)?;
+            run_only(cluster, &[0, 1, 2])?;
+            return check_each_leader(cluster, &[(ABORTED, 1), (BUSY, 8)]);
+        }
+        for at in [CRC_AT, TIMESTAMP_AT] {
+            disk.flip_bit(&path, bytes.start + at, 0);
+        }
         run_only(cluster, &[leader, follower])?;
+        steps::step(cluster, UNTIL_SAVED)?;
 
         let disk = disk_of(cluster, follower);
         let folders = entries(
@@ -56,8 +79,8 @@ fn entries(disk: &SimDisk, folder: &Path) -> Vec<PathBuf> {
     names.map(|name| folder.join(name)).collect()
 }
 
-/// Returns the base offset of the damaged batch.
-fn flip_first_record(disk: &SimDisk) -> types::Offset {
+/// The file, the bytes and the base offset of the first batch that has a record.
+fn first_record(disk: &SimDisk) -> (PathBuf, Range<u64>, types::Offset) {
     let files = entries(disk, &Path::new("/data").join(format!("{TOPIC}-0")));
     for path in files
         .iter()
@@ -65,10 +88,10 @@ fn flip_first_record(disk: &SimDisk) -> types::Offset {
     {
         let (bytes, mut end) = (disk.cached(path).expect("a segment"), 0);
         for batch in Batches::new(&bytes).map_while(Result::ok) {
+            let start = end;
             end += batch.size_bytes() as u64;
             if batch.record_count() > 0 {
-                disk.flip_bit(path, end - 1, 0);
-                return batch.base_offset();
+                return (path.clone(), start..end, batch.base_offset());
             }
         }
     }

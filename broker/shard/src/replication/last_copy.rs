@@ -2,11 +2,14 @@
 //!
 //! Timeline of the loss that this prevents: a bit flips in the log of the only in-sync replica, and nobody reads that batch. A follower
 //! discards its log, for a repair or after a purge. Its new copy then stops at that batch, of which it had the last intact copy.
+//!
+//! So the follower waits while the leader takes the batch from it (`super::salvage`). If the leader cannot, the follower saves a file.
 
 use std::io;
 use std::time::Duration;
 
 use engine::batch::Batches;
+use engine::format::BadRange;
 use engine::planted::{self, Bug};
 use types::Offset;
 
@@ -15,6 +18,10 @@ use super::{room, saved_records};
 
 /// Pause before the next fetch, after the leader has sent nothing although it has records. It may be throttled.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
+
+/// The follower waits this long for the leader's repair of one range. A guess: the leader may read a whole segment twice.
+const REPAIR_MAX: Duration = Duration::from_secs(60);
+const CHECK_REPAIR_EVERY: Duration = Duration::from_secs(1);
 
 impl Refetch<'_> {
     /// Call it before the records from `from` on are discarded. Unless two other replicas are in sync, it reads them from the leader, and
@@ -45,18 +52,25 @@ impl Refetch<'_> {
         Ok(())
     }
 
-    /// The first offset from `from` on that this log has on its disk, and at which the leader's log is damaged.
+    /// The first offset from `from` on that this log has on its disk, and at which the leader's log stays damaged.
     async fn first_unreadable(&mut self, from: Offset) -> Result<Option<Offset>, RefetchError> {
         let (partition, log) = (self.partition, &self.partition.log);
         let tiered_end = log.remote_part().map_or(from, |part| part.end);
         let mut next = from.max(tiered_end).max(log.local_start_offset());
+        let mut damaged_since = None;
         while next < log.end_offset() {
+            let is_own_damage = |range: &BadRange| (range.first_offset..range.next_offset).contains(&next);
+            if let Some(range) = log.bad_ranges().into_iter().find(is_own_damage) {
+                next = range.next_offset;
+                continue;
+            }
             if partition.leader_epoch() != self.epoch.0 || log.fault().is_some() {
                 return Err(RefetchError::Superseded);
             }
             partition.mark_used();
             match self.fetch(next).await {
                 Ok(Answer::Records(records)) => {
+                    damaged_since = None;
                     let last = Batches::new(&records).map_while(Result::ok).last();
                     next = last.map_or(next, |batch| batch.next_offset()).max(next.next());
                 }
@@ -66,7 +80,13 @@ impl Refetch<'_> {
                 },
                 Err(RefetchError::NoRecords) if next >= self.leader_high_watermark => break,
                 Err(RefetchError::NoRecords) => reactor::sleep(RETRY_AFTER).await,
-                Err(RefetchError::LeaderDamaged) => return Ok(Some(next)),
+                Err(RefetchError::LeaderDamaged) => {
+                    let now = reactor::now();
+                    if now.saturating_since(*damaged_since.get_or_insert(now)) >= REPAIR_MAX {
+                        return Ok(Some(next));
+                    }
+                    reactor::sleep(CHECK_REPAIR_EVERY).await;
+                }
                 Err(error) => return Err(error),
             }
         }
