@@ -72,7 +72,7 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 56] = [
+static SCENARIOS: [Entry; 57] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<follower_stream::FollowerStream>(),
@@ -100,6 +100,7 @@ static SCENARIOS: [Entry; 56] = [
     Entry::of::<suspension::Suspension>(),
     Entry::of::<takeover::Takeover>(),
     Entry::of::<restarts::Restarts>(),
+    Entry::of::<harm::TwoElections>(),
     Entry::of::<harm::OrdinaryDay>(),
     Entry::of::<harm::LeaderChanges>(),
     Entry::of::<isolation::Isolations>(),

@@ -179,7 +179,7 @@ pub(super) fn answer(
     if !is_former || lacks_tail {
         return None;
     }
-    // Brokers merge images differently, so the follower may name any former epoch.
+    // Brokers of release 0.6.0 skip leaders when they merge images, so the follower may name any former epoch.
     let mut tails = transfers.tails.borrow_mut();
     match tails.get_mut(key).filter(|tail| !tail.is_fetched) {
         Some(tail) if position.offset < tail.end.0 => return Some(FormerLeader::ServesUpTo(tail.end)),

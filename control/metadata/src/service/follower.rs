@@ -63,7 +63,12 @@ impl Runner {
     async fn apply(&mut self, batches: Vec<LogBatch>) -> Result<(), ServiceFault> {
         let mut delta = Delta::default();
         for batch in batches {
-            delta.merge(self.seen.take(batch).map_err(cannot_follow)?);
+            let middle = self.seen.image.clone();
+            let later = self.seen.take(batch).map_err(cannot_follow)?;
+            if hides_leader([&self.state.image(), &middle, &self.seen.image], &later) {
+                self.publish_as(middle, std::mem::take(&mut delta)).await;
+            }
+            delta.merge(later);
         }
         self.state.metrics().log_writes().appended();
         self.publish_image(delta).await;
@@ -88,7 +93,11 @@ impl Runner {
 
     /// Publishes the current image to the shards. `delta` holds the changes since the last publish.
     pub(super) async fn publish_image(&mut self, delta: Delta) {
-        let image = Arc::new(self.seen.image.clone());
+        self.publish_as(self.seen.image.clone(), delta).await;
+    }
+
+    async fn publish_as(&mut self, image: ClusterImage, delta: Delta) {
+        let image = Arc::new(image);
         self.log_broker_changes(&image, &delta);
         if self.state.leading().is_some() {
             let elections = self.state.metrics().elections();
@@ -142,6 +151,19 @@ impl Runner {
             }
         }
     }
+}
+
+/// Whether a step from the first image to the last would skip a partition's leader. `later` leads from the middle one to the last.
+///
+/// The replicas of a leader transfer must agree on the sequence of leaders (invariant 26). Timeline of the loss otherwise: A, B and C
+/// lead in turn. B skips its own turn, and fetches no tail from A. C asks only B for it.
+pub(super) fn hides_leader(images: [&ClusterImage; 3], later: &Delta) -> bool {
+    later.topics.iter().any(|(topic_id, topic)| {
+        topic.partitions_changed.iter().any(|id| {
+            let [first, middle, last] = images.map(|image| image.partition(*topic_id, *id)?.leader);
+            middle != first && middle != last
+        })
+    })
 }
 
 pub(super) fn cannot_follow(error: impl std::fmt::Display) -> ServiceFault {

@@ -7,7 +7,7 @@ use futures_util::future::{Either, select};
 use reactor::oneshot;
 use types::{ControllerEpoch, ErrorCode, Offset};
 
-use super::follower::cannot_follow;
+use super::follower::{cannot_follow, hides_leader};
 use super::log_writes::Obstacle;
 use super::port::{Call, CallError, Decided, Outcome, ServiceFault};
 use super::probe;
@@ -336,23 +336,26 @@ impl Runner {
             let Call { request, answer } = call;
             let next_offset = self.seen.next.saturating_add(group.plan.record_count() as i64);
             let decision = self.watch.decide(request, &group.image, next_offset);
-            let result = decision.and_then(|decision| {
+            let result = decision.map_err(CallError::from).and_then(|decision| {
                 if !decision.records.is_empty() {
                     self.check_space(&decision.records, &group)?;
                     let (image, delta) = group
                         .image
                         .apply(&decision.records)
                         .map_err(inconsistent_decision)?;
+                    // The other brokers would see a leader between two batches, and this one publishes the whole group.
+                    if hides_leader([&self.seen.image, &group.image, &image], &delta)
+                        && !group.plan.stays_one_batch(&decision.records)
+                    {
+                        return Err(CallError::Busy);
+                    }
                     group.plan.push(&decision.records).map_err(too_large)?;
                     group.image = image;
                     group.delta.merge(delta);
                 }
                 Ok(decision.response)
             });
-            group.answers.push(Answer {
-                to: answer,
-                result: result.map_err(CallError::from),
-            });
+            group.answers.push(Answer { to: answer, result });
         }
         group
     }

@@ -104,6 +104,12 @@ impl Plan {
         self.last_bytes = usize::MAX / 2;
     }
 
+    /// Whether the plan would have a single batch with this change.
+    pub fn stays_one_batch(&self, change: &[Record]) -> bool {
+        let mut plan = self.clone();
+        plan.push(change).is_ok() && plan.batches.len() == 1
+    }
+
     pub fn batches(&self) -> &[Vec<Record>] {
         &self.batches
     }
