@@ -44,6 +44,16 @@ impl Scenario for SecondProcess {
             cluster.start(VICTIM);
             expect_running(cluster, &other, [false, true], &event)?;
         }
+        cluster.world.move_name(other.host, cluster.brokers[VICTIM].host);
+        cluster.start(VICTIM);
+        let event = "a copy has started, and the original's name leads to it";
+        expect_running(cluster, &other, [false, true], event)?;
+        cluster.world.move_name(other.host, other.host);
+        cluster.world.set_refuses(other.host, true);
+        cluster.start(VICTIM);
+        let event = "a copy has started, and the original refuses new connections";
+        expect_running(cluster, &other, [false, true], event)?;
+        cluster.world.set_refuses(other.host, false);
         cluster.world.heal();
 
         cluster.world.pause(original);
@@ -67,7 +77,7 @@ impl Scenario for SecondProcess {
     }
 }
 
-/// A second machine has a copy of the controller's directory. The other brokers have lost the store, so only the copy can campaign.
+/// A second machine has a copy of the controller's directory. The other brokers have lost the store, so only these two can campaign.
 pub struct ControllerCopy;
 
 impl Scenario for ControllerCopy {
@@ -98,6 +108,18 @@ impl Scenario for ControllerCopy {
             [false, true],
             "a copy has started beside the controller",
         )?;
+        cluster.world.set_refuses(original.host, true);
+        cluster.start(VICTIM);
+        let event = "a copy has started, and the controller refuses new connections";
+        expect_running(cluster, &original, [false, true], event)?;
+        cluster.world.set_refuses(original.host, false);
+        cluster.world.block(cluster.brokers[VICTIM].host, original.host);
+        // A supervisor starts the copy again and again, so the original leads only shortly each time.
+        for _ in 0..3 {
+            cluster.start(VICTIM);
+            let event = "a copy has started that does not reach the controller";
+            expect_running(cluster, &original, [false, true], event)?;
+        }
         swap(&mut cluster.brokers[VICTIM], &mut original);
         cluster.reunite();
         check_records(cluster)

@@ -11,7 +11,7 @@ use reactor::Instant;
 use reactor::sync::Notify;
 use types::{Offset, Timestamp};
 
-use super::heartbeat_times::HeartbeatTimes;
+use super::heartbeat_times::{HeartbeatTimes, silent_max};
 use super::runner::Predecessor;
 use super::session::Session;
 use super::shared_state::SharedState;
@@ -37,6 +37,7 @@ pub(super) struct BrokerWatch {
     /// A single broker sends no heartbeats, and has nobody to take over its partitions.
     is_alone: bool,
     session: Duration,
+    silent_max: Duration,
     heartbeat_times: RefCell<HeartbeatTimes>,
     own_clock: Clock,
     clocks: RefCell<BrokerClocks>,
@@ -64,6 +65,7 @@ impl BrokerWatch {
             token_index: RefCell::default(),
             is_alone,
             session,
+            silent_max: silent_max(Duration::from_millis(timing.heartbeat_interval_ms), session),
             heartbeat_times: RefCell::default(),
             own_clock,
             clocks: RefCell::default(),
@@ -117,6 +119,14 @@ impl BrokerWatch {
     /// Whether the broker has a session that has not ended.
     pub(super) fn is_live(&self, broker: BrokerId) -> bool {
         self.liveness.borrow().is_live(reactor::now(), broker)
+    }
+
+    /// Whether the broker's process has just sent a heartbeat, or has had no time to react to this controller. A process sends none to a
+    /// controller with its own id. In a shared store it deposes that controller instead.
+    pub(super) fn is_heard(&self, broker: BrokerId) -> bool {
+        let heard = self.heartbeat_times.borrow().last_heard(broker);
+        (broker != self.state.me.id || !self.state.log().is_local())
+            && heard.is_some_and(|at| reactor::now().saturating_since(at) < self.silent_max)
     }
 
     /// The brokers that may have crashed together with this one: see [`Liveness::suspect_outage`].

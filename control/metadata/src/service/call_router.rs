@@ -143,12 +143,14 @@ impl CallRouter {
         }
         if let Request::RegisterBroker(request) = &call.request
             && let Some(peers) = self.peers.clone()
-            && self.watch.is_live(request.broker_id)
             && let Some(registered) = predecessor::replaced_by(request, &self.state.image()).cloned()
         {
             let (router, request) = (self.clone(), request.clone());
             reactor::spawn(async move {
-                if !predecessor::has_ended(&*peers, &registered, &request).await {
+                let (watch, id) = (&router.watch, request.broker_id);
+                if watch.is_heard(id)
+                    || (watch.is_live(id) && !predecessor::has_ended(&*peers, &registered, &request).await)
+                {
                     let refused = CallError::Refused(ApiError::duplicate_broker());
                     let _asker_may_be_gone = call.answer.send(Err(refused));
                 } else if router.state.leading().is_some() {

@@ -2,11 +2,24 @@
 //! without knowing it.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use reactor::Instant;
 
 use crate::image::ClusterImage;
 use types::{BrokerId, LeanCollect};
+
+/// Number of missing heartbeats or answers after which a process is suspected.
+const SILENT_HEARTBEATS: u32 = 6;
+/// Minimum silence before a process is suspected.
+const SILENT_MIN: Duration = Duration::from_millis(500);
+
+/// The silence after which the other end of the heartbeats may be dead.
+pub(super) fn silent_max(heartbeat_every: Duration, session_timeout: Duration) -> Duration {
+    SILENT_MIN
+        .max(heartbeat_every * SILENT_HEARTBEATS)
+        .min(session_timeout / 2)
+}
 
 /// When each broker's last heartbeat arrived, whatever the answer was.
 #[derive(Debug, Default)]
@@ -24,6 +37,10 @@ impl HeartbeatTimes {
         self.0.insert(broker, now);
     }
 
+    pub(super) fn last_heard(&self, broker: BrokerId) -> Option<Instant> {
+        self.0.get(&broker).copied()
+    }
+
     /// The latest time by which a majority of the unfenced brokers had been heard. The broker `own` counts as
     /// heard now.
     pub(super) fn majority_heard(&self, now: Instant, own: BrokerId, image: &ClusterImage) -> Instant {
@@ -31,7 +48,7 @@ impl HeartbeatTimes {
         let mut times: Vec<Instant> = unfenced
             .map(|broker| match broker.id == own {
                 true => now,
-                false => self.0.get(&broker.id).copied().unwrap_or_default(),
+                false => self.last_heard(broker.id).unwrap_or_default(),
             })
             .collect();
         let majority = times.len() / 2;
@@ -42,8 +59,6 @@ impl HeartbeatTimes {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
     use crate::record::{Record, RegisterBrokerRecord};
     use types::BrokerEpoch;

@@ -132,8 +132,10 @@ impl Runner {
         }
         self.state.set_leading(Some(epoch));
         if let Some(peers) = &self.peers {
-            // A refused connection ends the wait for a broker long before its session does.
-            for broker in self.watch.suspect_outage(&self.seen.image) {
+            // A refused connection ends the wait for a broker long before its session does. This process may be a copy, so only its
+            // registration ends the wait for its own predecessor.
+            let suspected = self.watch.suspect_outage(&self.seen.image).into_iter();
+            for broker in suspected.filter(|id| *id != self.state.me.id) {
                 probe::begin(&self.state, &self.watch, peers, broker);
             }
         }

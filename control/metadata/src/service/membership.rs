@@ -14,6 +14,7 @@ use types::{BrokerEpoch, ControllerEpoch, DirectoryId, ErrorCode, Offset, Timest
 use uuid::Uuid;
 
 use super::call_router::CallRouter;
+use super::heartbeat_times::silent_max;
 use super::port::{CallError, ServiceFault};
 use super::session::Session;
 use super::shared_state::{SharedState, Suspicion};
@@ -67,10 +68,6 @@ impl Registration {
 
 /// Deducted from a session: the clocks of two machines do not run at quite the same rate.
 const SESSION_MARGIN_PERCENT: u32 = 5;
-/// Number of unanswered heartbeats after which the controller is suspected.
-const SILENT_HEARTBEATS: u32 = 6;
-/// Minimum silence before the controller is suspected.
-const SILENT_MIN: Duration = Duration::from_millis(500);
 /// The time of day in an answer that took longer is too inexact.
 const CLOCK_ROUND_TRIP_MAX: Duration = Duration::from_secs(2);
 /// A controller takes a dead process for alive for up to two sessions and a half, if many brokers have died with it.
@@ -365,9 +362,7 @@ impl Membership {
     /// Silence after which the controller is suspected. Short enough for another controller to take over
     /// before the brokers' sessions end.
     pub(super) fn silent_max(&self) -> Duration {
-        SILENT_MIN
-            .max(self.heartbeat_every * SILENT_HEARTBEATS)
-            .min(self.session_timeout / 2)
+        silent_max(self.heartbeat_every, self.session_timeout)
     }
 
     /// Sends one heartbeat. Returns whether this broker's epoch is over, or `None` without an answer.

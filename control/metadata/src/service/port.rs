@@ -73,6 +73,10 @@ pub enum ServiceFault {
     /// The broker's directory is new.
     #[error("the cluster's metadata has moved to {0}. Start a new broker with that store in ringlog.store")]
     MovedBefore(String),
+    #[error(
+        "another broker is registered with this node id, and answers at {0}: this directory is a copy of its own"
+    )]
+    IdTaken(config::Endpoint),
     /// Holds the address of the later process.
     #[error("another process, at {0}, has taken over this broker's node id")]
     Superseded(String),

@@ -3,15 +3,16 @@
 //! The lock on a log directory shows that the previous process has ended, unless the directory is a copy. A copy can also have the
 //! same advertised address. Only the incarnation id tells the two processes apart.
 //!
-//! After a restart, the new process itself answers at the registered address, so the check takes one connection.
+//! The address may lead to the copy or to a closed port while the original runs. So the controller asks only after the heartbeats have
+//! stopped. A crash rarely waits for that: it breaks the connection, and the controller fences the broker at once.
 
 use std::time::Duration;
 
 use engine::planted::{self, Bug};
 
 use super::peers::{PeerError, Peers};
+use super::port::ServiceFault;
 use super::probe::{Found, control_endpoint};
-use super::start::StartError;
 use super::wire::{Question, Reply};
 use crate::controller::{CONTROL_LISTENER, PreviousShutdown, RegisterBroker};
 use crate::image::{BrokerImage, ClusterImage};
@@ -48,14 +49,14 @@ pub(super) async fn has_ended(peers: &dyn Peers, registered: &BrokerImage, reque
 
 /// A starting member's check, before it can campaign in a shared store. Fails if the registered process answers for `timeout`.
 ///
-/// Timeline without it: the copy of the controller's broker takes that controller for its own dead predecessor, and replaces it.
-/// The original sends no heartbeats to a controller with its own id. The copy fences it, and registers.
+/// Timeline without it: the original has lost the store, so it cannot depose a copy that becomes the controller. It sends that controller
+/// no heartbeats either. The copy fences it, and registers.
 pub(super) async fn await_end(
     peers: &dyn Peers,
     me: &Member,
     image: &ClusterImage,
     timeout: Duration,
-) -> Result<(), StartError> {
+) -> Result<(), ServiceFault> {
     let is_checked = |broker: &&BrokerImage| !broker.fenced && !planted::is(Bug::CopyReplacesController);
     let registered = image.node(me.id).map(AsRef::as_ref).filter(is_checked);
     let Some((registered, endpoint)) = registered.zip(registered.and_then(control_endpoint)) else {
@@ -64,7 +65,7 @@ pub(super) async fn await_end(
     let deadline = reactor::now() + timeout;
     while identify(peers, &endpoint, registered).await == Some(Found::Alive) {
         if reactor::now() >= deadline {
-            return Err(StartError::IdTaken(endpoint));
+            return Err(ServiceFault::IdTaken(endpoint));
         }
         reactor::sleep(RETRY_PAUSE).await;
     }

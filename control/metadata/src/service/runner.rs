@@ -13,6 +13,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::planted::{self, Bug};
 use futures_util::future::{Either, LocalBoxFuture, select};
 use reactor::Instant;
 
@@ -29,7 +30,7 @@ use super::shared_state::{SharedState, Suspicion};
 use super::snapshots::Snapshots;
 use crate::image::{ClusterImage, Delta};
 use crate::record::Record;
-use crate::store::LeadError;
+use crate::store::{LeadError, Leadership};
 use types::{Backoff, BrokerId, ControllerEpoch};
 
 /// Publishes images to the shards. Runs on the control thread.
@@ -92,10 +93,13 @@ struct CampaignBackoff {
     not_before: Option<Instant>,
     /// Consecutive terms that ended within [`LED_LONG`].
     short_terms: u32,
+    /// The epoch that the last campaign has won.
+    won: Option<ControllerEpoch>,
 }
 
 impl CampaignBackoff {
     fn tried(&mut self) {
+        self.won = None;
         self.not_before = Some(reactor::now() + CAMPAIGN_BACKOFF.first);
     }
 
@@ -175,6 +179,7 @@ impl Runner {
                 (campaign, dead, *backoff) = (None, None, CampaignBackoff::default());
                 continue;
             }
+            self.check_namesake(backoff)?;
             if campaign.is_none()
                 && backoff.left().is_zero()
                 && let Some(predecessor) = self.reason_to_lead()
@@ -205,7 +210,10 @@ impl Runner {
                 Either::Left((result, _)) => {
                     campaign = None;
                     match result {
-                        Ok(epoch) => return Ok(Some((epoch, dead))),
+                        Ok(epoch) => {
+                            backoff.won = Some(epoch);
+                            return Ok(Some((epoch, dead)));
+                        }
                         Err(LeadError::Append(error)) => return Err(error.into()),
                         Err(error) => {
                             if matches!(error, LeadError::Unavailable(_)) && !state.log().is_local() {
@@ -226,6 +234,26 @@ impl Runner {
                 Either::Right(_) => {}
             }
         }
+    }
+
+    /// Reacts if another process with this node's id has deposed this one in a shared store (invariant 24). The registered process
+    /// campaigns again at once, before the other one can register. A process that has never registered stops.
+    fn check_namesake(&self, backoff: &mut CampaignBackoff) -> Result<(), ServiceFault> {
+        let is_namesake = |known: &Leadership| {
+            known.controller == self.state.me.id && backoff.won.is_some_and(|won| known.epoch > won)
+        };
+        let Some(namesake) = self.state.controller().filter(is_namesake) else {
+            return Ok(());
+        };
+        if self.state.log().is_local() || planted::is(Bug::CopyReplacesController) {
+            return Ok(());
+        }
+        if self.watch.is_registered(&self.seen.image) {
+            *backoff = CampaignBackoff::default();
+        } else if self.session.broker_epoch().is_none() {
+            return Err(ServiceFault::IdTaken(namesake.endpoint));
+        }
+        Ok(())
     }
 
     /// Whether this member should campaign, and the epoch that it would replace. It should if there is no

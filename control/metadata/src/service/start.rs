@@ -37,7 +37,7 @@ use crate::controller::Controller;
 use crate::image::ClusterImage;
 use crate::record::{BrokerEndpoint, Record};
 use crate::store::{AppendError, LeadError, Member, MetaLog, OpenError, Opened, ReadError, StoreConfig};
-use config::{BrokerConfig, Endpoint};
+use config::BrokerConfig;
 
 pub struct ServiceConfig {
     pub broker: Arc<BrokerConfig>,
@@ -77,10 +77,6 @@ pub enum StartError {
     Replay(#[from] ReplayError),
     #[error("the metadata log: {0}")]
     Admission(#[from] AdmissionError),
-    #[error(
-        "another broker is registered with this node id, and answers at {0}: this directory is a copy of its own"
-    )]
-    IdTaken(Endpoint),
     #[error("the control listener: {0}")]
     Network(io::Error),
     #[error("the controller's thread: {0}")]
