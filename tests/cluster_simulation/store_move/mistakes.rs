@@ -18,7 +18,7 @@ use super::operator::{
     FIRST_START, LAST, ask, await_arrival, check_topics, count, create_topics, files_of_move, prepare,
     start_operator, stop,
 };
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Ways};
 use crate::damage::Backup;
 use crate::invariants::LAST_METADATA;
 use crate::plan::{Plan, StoreKind};
@@ -218,6 +218,12 @@ impl Story<'_> {
             self.cluster.properties.insert(LAST, files[..1].to_vec());
         } else {
             count(self.cluster, "old-store-and-prepared-broker");
+            // At first it reaches only the previous store and the clients.
+            (0..LAST).for_each(|other| self.cluster.cut(LAST, other, Ways::Both));
+            self.cluster.start(LAST);
+            steps::step(self.cluster, A_WHILE)?;
+            self.let_clients_work()?;
+            self.cluster.reunite();
         }
         self.cluster.start(LAST);
         self.let_clients_work()?;

@@ -1,7 +1,8 @@
 //! Finds out whether the cluster has moved to another store without this broker.
 //!
 //! The previous store need not show that: it may be gone, emptied, or restored from a backup of before the move. So the broker asks the
-//! next store, or the other brokers. If nobody answers, it carries on, because a cluster must work while its next store is down.
+//! next store and the other brokers. A prepared broker leads only if that store or most brokers deny a move, so a cluster works while
+//! its next store is down. An unprepared broker carries on if nobody answers: it may be the only one that is left.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -11,7 +12,7 @@ use engine::planted::{self, Bug};
 use futures_util::StreamExt;
 use futures_util::future::{Either, LocalBoxFuture, select};
 use futures_util::stream::FuturesUnordered;
-use types::Offset;
+use types::{BrokerId, Offset};
 
 use super::port::ServiceFault;
 use super::probe::control_endpoint;
@@ -59,6 +60,21 @@ struct Found {
     is_open: bool,
 }
 
+enum Answer {
+    Moved(Found),
+    /// etcd or ZooKeeper has not continued the log.
+    NextStoreUnused,
+    /// The broker uses this one's store, and knows no later move.
+    Unmoved(BrokerId),
+}
+
+#[derive(Default)]
+struct Answers {
+    found: Option<Found>,
+    is_next_store_unused: bool,
+    unmoved: Vec<BrokerId>,
+}
+
 /// For a start: waits for the previous store, or returns the kind of store to which the cluster has moved.
 pub(super) async fn unless_moved<T>(
     own: &Relocation,
@@ -96,22 +112,44 @@ pub(super) async fn find_before_leading(state: &SharedState, image: &ClusterImag
     let found = match own.next() {
         Some(_) => ask(own, known, BEFORE_LEADING_TIMEOUT).await?,
         None => {
-            let others = image.nodes().values().filter(|node| node.id != state.me.id);
-            let endpoints = others.filter_map(|node| control_endpoint(node)).collect();
-            ask_brokers(own, known, endpoints, BEFORE_LEADING_TIMEOUT).await?
+            let others = other_nodes(image, state.me.id);
+            ask_brokers(own, known, others, BEFORE_LEADING_TIMEOUT)
+                .await
+                .found?
         }
     };
     (found.is_open || own.next().is_none()).then_some(found.kind)
 }
 
-/// Whether a prepared broker may campaign in its store. One with a session has just heard its controller, so it has missed nothing.
-pub(super) async fn may_lead(state: &SharedState) -> bool {
-    let own = &state.relocation;
-    if own.next().is_none() || state.session.is_live(reactor::now()) || planted::is(Bug::LeadsWithoutAsking) {
-        return true;
+/// Why a prepared broker may not campaign in its store. One with a session has just heard its controller, so it has missed nothing.
+///
+/// Timeline of the loss if silence counted as a denial: the broker misses the move, and an operator restores the previous store. The
+/// broker reaches only that store, and leads a second cluster.
+pub(super) async fn obstacle_to_leading(state: &SharedState) -> Option<&'static str> {
+    let (own, me, image) = (&state.relocation, state.me.id, state.image());
+    let (_, next) = own.next()?;
+    if state.session.is_live(reactor::now()) || planted::is(Bug::LeadsWithoutAsking) {
+        return None;
     }
-    let found = ask(own, Known::of(&state.image()), BEFORE_LEADING_TIMEOUT).await;
-    found.is_none()
+    let mut brokers = voters(own);
+    brokers.extend(other_nodes(&image, me));
+    let answers = ask_brokers(own, Known::of(&image), brokers, BEFORE_LEADING_TIMEOUT).await;
+    if answers.found.is_some() {
+        return Some("the metadata has moved to the next store");
+    }
+    let do_most_deny = |ids: Vec<BrokerId>| {
+        let denying = ids.iter().filter(|id| **id == me || answers.unmoved.contains(id));
+        denying.count() * 2 > ids.len()
+    };
+    let next_voters = next.config.voter_endpoints().into_iter().map(|(id, _)| id);
+    let others = image.nodes().keys().copied().filter(|id| *id != me);
+    let is_denied = answers.is_next_store_unused
+        || do_most_deny(next_voters.collect())
+        || do_most_deny(others.chain([me]).collect());
+    (!is_denied).then_some(
+        "neither the next store nor most brokers answer, so the metadata may have moved. If it has not, start them, or start this broker \
+         without ringlog.store.next",
+    )
 }
 
 /// Runs beside a broker that is prepared for a move. Resolves only if the broker must restart to follow it.
@@ -154,55 +192,82 @@ pub(super) async fn watch(state: &SharedState) -> ServiceFault {
 
 /// [`ask_brokers`] with the voters of both stores in the configuration.
 async fn ask(own: &Relocation, known: Known, timeout: Duration) -> Option<Found> {
+    ask_brokers(own, known, voters(own), timeout).await.found
+}
+
+fn voters(own: &Relocation) -> Vec<(BrokerId, Endpoint)> {
     let stores = [own.store()]
         .into_iter()
         .chain(own.next().map(|(_, next)| &next.config));
-    let voters = stores.flat_map(StoreConfig::voter_endpoints).collect();
-    ask_brokers(own, known, voters, timeout).await
+    stores.flat_map(StoreConfig::voter_endpoints).collect()
+}
+
+fn other_nodes(image: &ClusterImage, me: BrokerId) -> Vec<(BrokerId, Endpoint)> {
+    let others = image.nodes().values().filter(|node| node.id != me);
+    others
+        .filter_map(|node| Some((node.id, control_endpoint(node)?)))
+        .collect()
 }
 
 /// Asks the next store and `brokers` at once whether the cluster has made a later move than this broker knows.
 async fn ask_brokers(
     own: &Relocation,
     known: Known,
-    brokers: Vec<Endpoint>,
+    brokers: Vec<(BrokerId, Endpoint)>,
     timeout: Duration,
-) -> Option<Found> {
-    let cluster_id = own.cluster_id.as_deref()?;
-    if planted::is(Bug::MoveNotSought) {
-        return None;
-    }
-    let mut answers = FuturesUnordered::<LocalBoxFuture<'_, Option<Found>>>::new();
-    answers.push(Box::pin(async {
+) -> Answers {
+    // A directory without a cluster id has missed no move.
+    let Some(cluster_id) = own
+        .cluster_id
+        .as_deref()
+        .filter(|_| !planted::is(Bug::MoveNotSought))
+    else {
+        return Answers {
+            is_next_store_unused: true,
+            ..Answers::default()
+        };
+    };
+    let mut pending = FuturesUnordered::<LocalBoxFuture<'_, Option<Answer>>>::new();
+    pending.push(Box::pin(async {
         let (_, next) = own.next()?;
         let log = next.active_log(cluster_id).await?;
-        (log.start > known.since && log.end > known.reached).then(|| Found {
-            kind: next.config.kind().to_owned(),
-            at: log.start,
-            is_open: true,
+        Some(match log.start > known.since && log.end > known.reached {
+            true => Answer::Moved(Found {
+                kind: next.config.kind().to_owned(),
+                at: log.start,
+                is_open: true,
+            }),
+            false => Answer::NextStoreUnused,
         })
     }));
-    for at in brokers {
-        answers.push(Box::pin(async move {
-            let other = store_survey::ask(own.peers.as_deref()?, &at, None).await?;
-            let last = other.last_move?;
-            let at = last.next_offset();
-            let is_later = last.to == other.store && last.to != own.store().kind() && at > known.since;
-            (other.cluster_id == cluster_id && is_later).then_some(Found {
+    for (id, at) in brokers {
+        pending.push(Box::pin(async move {
+            let other = store_survey::ask(own.peers.as_deref()?, &at, None).await;
+            let other = other.filter(|other| other.cluster_id == cluster_id)?;
+            let has_same_store = other.store == own.store().kind();
+            let Some(last) = other.last_move.filter(|last| last.next_offset() > known.since) else {
+                return has_same_store.then_some(Answer::Unmoved(id));
+            };
+            (last.to == other.store && !has_same_store).then_some(Answer::Moved(Found {
+                at: last.next_offset(),
                 kind: last.to,
-                at,
                 is_open: other.has_session,
-            })
+            }))
         }));
     }
-    let mut best: Option<Found> = None;
+    let mut answers = Answers::default();
     let asked = async {
-        while !best.as_ref().is_some_and(|found| found.is_open)
-            && let Some(answer) = answers.next().await
+        while !answers.found.as_ref().is_some_and(|found| found.is_open)
+            && let Some(answer) = pending.next().await
         {
-            best = answer.or(best.take());
+            match answer {
+                Some(Answer::Moved(found)) => answers.found = Some(found),
+                Some(Answer::NextStoreUnused) => answers.is_next_store_unused = true,
+                Some(Answer::Unmoved(id)) => answers.unmoved.push(id),
+                None => {}
+            }
         }
     };
     let _done_or_late = reactor::timeout(timeout, asked).await;
-    best
+    answers
 }

@@ -275,10 +275,8 @@ impl Runner {
         }
         Box::pin(async move {
             reactor::sleep(hold_off).await;
-            if !missed_move::may_lead(&state).await {
-                return Err(LeadError::Unavailable(
-                    "the metadata has moved to the next store".to_owned(),
-                ));
+            if let Some(obstacle) = missed_move::obstacle_to_leading(&state).await {
+                return Err(LeadError::Unavailable(obstacle.to_owned()));
             }
             if let Some(peers) = peers
                 && !pre_vote::may_campaign(&state, &*peers, session).await

@@ -143,9 +143,14 @@ impl StoreConfig {
     }
 
     /// The control listeners of the voters that the configuration names.
-    pub fn voter_endpoints(&self) -> Vec<Endpoint> {
+    pub fn voter_endpoints(&self) -> Vec<(BrokerId, Endpoint)> {
         match self {
-            StoreConfig::Quorum(quorum) => quorum.voters.iter().map(|voter| voter.endpoint.clone()).collect(),
+            StoreConfig::Quorum(quorum) => {
+                let voters = quorum.voters.iter();
+                voters
+                    .map(|voter| (voter.key.id, voter.endpoint.clone()))
+                    .collect()
+            }
             _ => Vec::new(),
         }
     }

@@ -103,9 +103,10 @@ impl Successor {
         }
     }
 
-    /// The offsets of the cluster's log in etcd or ZooKeeper, if it has moved there and is in use. `None` also without an answer.
+    /// The offsets of the cluster's log in etcd or ZooKeeper: empty unless it has moved there and is in use. `None` without an answer.
     pub async fn active_log(&self, cluster_id: &str) -> Option<Range<Offset>> {
-        self.import(cluster_id).ok()??.active_log().await.ok()?
+        let log = self.import(cluster_id).ok()??.active_log().await.ok()?;
+        Some(log.unwrap_or_default())
     }
 
     /// Writes the next store's first image to a shared store, and reads it back. The controller does that before it ends the log.
