@@ -72,7 +72,7 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 57] = [
+static SCENARIOS: [Entry; 58] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<follower_stream::FollowerStream>(),
@@ -97,6 +97,7 @@ static SCENARIOS: [Entry; 57] = [
     Entry::of::<identity::OutdatedCopy>(),
     Entry::of::<identity::WrongAddress>(),
     Entry::of::<identity::LateWitness>(),
+    Entry::of::<identity::RestoredVoters>(),
     Entry::of::<suspension::Suspension>(),
     Entry::of::<takeover::Takeover>(),
     Entry::of::<restarts::Restarts>(),

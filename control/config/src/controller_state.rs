@@ -1,4 +1,4 @@
-//! The configs in which the controller keeps the state of mirrors and of the balancer, and the last move of the metadata. They configure nothing.
+//! The configs in which the controller keeps the state of mirrors and the balancer, and the store's history. They configure nothing.
 
 use super::alter::Resource;
 use super::balance::BALANCE_STATE_PREFIX;
@@ -9,12 +9,15 @@ use super::mirror_rules::is_mirror_state;
 
 /// Names the stores of the last move.
 pub const STORE_MOVED: &str = "ringlog.store.moved";
+/// Lists the points at which a quorum may have continued from a backup.
+pub const STORE_STARTS: &str = "ringlog.store.starts";
 
 /// Whether only the controller writes the config. It is valid only in this cluster, so no backup or copy takes it along.
 pub fn is_controller_state(config_name: &str) -> bool {
     is_mirror_state(config_name)
         || config_name.starts_with(BALANCE_STATE_PREFIX)
         || config_name == STORE_MOVED
+        || config_name == STORE_STARTS
 }
 
 /// Without its mark a mirror would take writes, and a link makes the brokers connect to its address. A decommission that a user
@@ -48,6 +51,7 @@ fn writers(resource: Resource, name: &str) -> Option<&'static str> {
         Resource::Broker | Resource::BrokerDefault if name == STORE_MOVED => {
             Some("moves of the metadata store")
         }
+        Resource::Broker | Resource::BrokerDefault if name == STORE_STARTS => Some("the controllers"),
         Resource::Broker | Resource::BrokerDefault => {
             name.starts_with(MIRROR_STATE_PREFIX).then_some(OF_MIRRORS)
         }

@@ -110,7 +110,7 @@ pub use client_listeners::{ClientListeners, changes_listeners};
 pub use console::{ConsoleMode, ConsoleSettings};
 pub use control_tls::{ControlTls, TlsDemand};
 pub use controller::{ControllerConfig, InternalTopicConfig};
-pub use controller_state::{STORE_MOVED, is_controller_state};
+pub use controller_state::{STORE_MOVED, STORE_STARTS, is_controller_state};
 pub use cordon::{CORDONED_LOG_DIRS, adds_to_cordon};
 pub use delegation_tokens::DelegationTokenSettings;
 pub use deletion::DeletionConfig;

@@ -3,6 +3,7 @@
 mod blind_leader;
 mod late_witness;
 mod outdated_copy;
+mod restored_voters;
 mod second_process;
 mod steps;
 mod wrong_address;
@@ -10,5 +11,6 @@ mod wrong_address;
 pub use blind_leader::{BlindBroker, BlindLeader};
 pub use late_witness::LateWitness;
 pub use outdated_copy::OutdatedCopy;
+pub use restored_voters::RestoredVoters;
 pub use second_process::{ControllerCopy, SecondProcess};
 pub use wrong_address::WrongAddress;

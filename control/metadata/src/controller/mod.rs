@@ -39,6 +39,7 @@ mod older_copy;
 mod partition_change;
 mod placement;
 mod producer_ids;
+mod quorum_starts;
 mod reassignments;
 mod request;
 mod response;
@@ -78,6 +79,7 @@ pub use mirrors::{
 pub use mutation_quota::{MutationQuota, Payer};
 pub(crate) use older_copy::{skip_lost_numbers, skip_producer_ids_at_start};
 pub use producer_ids::{PRODUCER_ID_BLOCK, first_producer_ids, least_unshared_producer_id};
+pub(crate) use quorum_starts::QuorumStart;
 pub use request::{
     AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterConfigsResource, AlterPartition,
     AlterPartitionItem, AlterPartitionReassignments, AlterUserScramCredentials, AssignDirectories,

@@ -8,6 +8,7 @@
 //! | was founded again | it has another id |
 //! | is an older state of this log | it diverges, or its snapshot ends, before [`Seen::position`] |
 //! | is an older state that has grown to the same offsets and epochs | the leader's host compares [`FetchRequest::last_crc`] |
+//! | has grown so far that only a snapshot is left | the host finds a mark of `controller::quorum_starts` that the log lacks |
 //! | is one of these, and the replica has lost its own log | it has another id, or lacks [`Seen::position`] |
 //!
 //! The high watermark is not enough, because a restart forgets it. Only `rebuild-quorum` may take committed records back. A replica
@@ -154,6 +155,13 @@ impl Core {
         false
     }
 
+    /// The end of the committed records in this log that the leader must have, too. `None` after a rebuild.
+    pub fn protected_end(&self) -> Option<Offset> {
+        let position = self.seen?.position;
+        (self.lost_position().is_none() && !is_rebuilt(position.epoch, self.epoch))
+            .then_some(position.end_offset)
+    }
+
     /// Before the log gives up records. After a rebuild they may be committed, and exist nowhere else.
     pub(super) fn keep_log_if_rebuilt(&mut self) {
         if self.log.end() > Offset::ZERO && is_rebuilt(self.log.last_epoch(), self.epoch) {
@@ -163,10 +171,14 @@ impl Core {
 
     /// Stops this replica. `why` continues a sentence about the leader.
     pub(super) fn refuse_leader(&mut self, leader: BrokerId, why: &str) {
-        self.actions.push(Action::Fault(format!(
-            "leader {leader} {why}. This directory stays unchanged, and may have the last copy of the metadata. {REMEDY}"
-        )));
+        self.actions
+            .push(Action::Fault(refusal(&format!("leader {leader} {why}"))));
     }
+}
+
+/// The error of a replica that does not follow its leader.
+pub(crate) fn refusal(why: &str) -> String {
+    format!("{why}. This directory stays unchanged, and may have the last copy of the metadata. {REMEDY}")
 }
 
 /// For a node whose metadata is newer than the quorum's. It must not rejoin with its partitions: their logs may have leader epochs that

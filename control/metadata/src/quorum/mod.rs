@@ -45,7 +45,7 @@ pub use describe::{Description, ReplicaState};
 pub use entry::{Body, ControlRecord, Entry};
 pub use event::{Action, Event, NoAnswer, RequestId};
 pub use history::Seen;
-pub(crate) use history::{REBUILD_EPOCH_GAP, REMEDY};
+pub(crate) use history::{REBUILD_EPOCH_GAP, REMEDY, refusal};
 pub use leader::ProposeError;
 pub use log_view::LogView;
 pub(crate) use membership::dynamic_voters;

@@ -13,11 +13,11 @@ use super::port::{Call, CallError, Decided, Outcome, ServiceFault};
 use super::probe;
 use super::runner::{Ended, Predecessor, Runner};
 use crate::controller::{
-    ApiError, LeadershipChange, Request, Response, has_log_ended, skip_producer_ids_at_start,
+    ApiError, LeadershipChange, QuorumStart, Request, Response, has_log_ended, skip_producer_ids_at_start,
 };
 use crate::image::{ClusterImage, Delta, MetadataPosition};
 use crate::record::{AbortTransactionRecord, Record};
-use crate::store::{AppendError, Appended, Plan};
+use crate::store::{AppendError, Appended, MetaLog, Plan};
 
 /// How long callers wait for the store. The append itself continues until its result is certain.
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -83,6 +83,11 @@ impl Runner {
             // A restore stops all voters, so its first controller is never registered yet.
             let skip = skip_producer_ids_at_start(&self.seen.image, reactor::random_u64());
             bootstrap.push(skip);
+            // Nothing awaits between here and the append, so the batch gets this offset.
+            if let MetaLog::Quorum(log) = self.state.log() {
+                let (offset, random) = (log.next_offset(), reactor::random_u64() as u32);
+                bootstrap.push(QuorumStart { offset, random }.record(&self.seen.image));
+            }
         }
         let (image, delta) = self.seen.image.apply(&bootstrap).map_err(cannot_follow)?;
         first.extend(bootstrap);

@@ -12,7 +12,7 @@ use types::Offset;
 
 use super::files::InstallError;
 use super::host::{FULL_RETRY, Host};
-use crate::quorum::{Event, VoterSet};
+use crate::quorum::{Event, VoterSet, refusal};
 use crate::store::error::{AppendError, LogFault};
 use crate::store::kept;
 use crate::store::meta_log::SnapshotId;
@@ -170,6 +170,13 @@ impl Host {
     /// Keeps a copy of the log if the disk has space for both. A replica that cannot catch up would endanger the quorum.
     async fn install(&self, id: SnapshotId, bytes: &[u8]) -> Result<Option<VoterSet>, InstallError> {
         let (dir, end) = (self.files.borrow().dir.clone(), self.files.borrow().end());
+        let protected_end = self.core.borrow().protected_end();
+        if let Some(start) = protected_end.and_then(|end| self.files.borrow().foreign_start(id, bytes, end)) {
+            let why =
+                format!("the leader has other records from {start} on: its log has grown from an older copy");
+            let fault = LogFault::new("agreement", &dir, &io::Error::other(refusal(&why)));
+            return Err(InstallError::Fault(fault));
+        }
         if end == Offset::ZERO || keep_copy(dir.clone(), REPLACED.to_owned()).await.is_ok() {
             let installed = self.files.borrow_mut().install(id, bytes);
             if !matches!(installed, Err(InstallError::NoSpace)) {
@@ -201,7 +208,7 @@ fn with_needed_space(log: &Path, error: io::Error) -> io::Error {
     ))
 }
 
-/// Names the copy from before the last snapshot of a leader. A snapshot does not prove that its log had this replica's records.
+/// Names the copy from before the last snapshot of a leader. It may hide a restore under release 0.6.0, which marks no starts.
 const REPLACED: &str = "replaced";
 /// How long this task sleeps when the queue is empty.
 const IDLE: std::time::Duration = std::time::Duration::from_secs(1);

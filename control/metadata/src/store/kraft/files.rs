@@ -10,6 +10,7 @@ use reactor::{File, disk};
 use types::Offset;
 
 use super::{encode, voters_record};
+use crate::controller::QuorumStart;
 use crate::quorum::{StartingLog, VoterSet};
 use crate::store::batch::LogBatch;
 use crate::store::embedded::recover::{self, Before, Recovered};
@@ -278,6 +279,22 @@ impl Files {
             reserve::refill(&last.file, 0);
         }
         Ok(voters)
+    }
+
+    /// The offset of a start that another replica's snapshot lists below `end`, and that this log lacks. `None` also if either is
+    /// unreadable: the installation rejects that snapshot, or repairs this log.
+    pub(super) fn foreign_start(&self, id: SnapshotId, bytes: &[u8], end: Offset) -> Option<Offset> {
+        let (other, _) = snapshot::decode(id, &self.snapshot_path(id), bytes).ok()?;
+        let start = QuorumStart::all_in(&other.records).find(|start| start.offset < end)?;
+        let own = match start.offset < self.start() {
+            true => self.load_snapshot().ok()??.records,
+            false => {
+                let batches = self.read(start.offset, self.end(), 1).ok()?;
+                batches.into_iter().next()?.records
+            }
+        };
+        let is_known = QuorumStart::all_in(&own).any(|own| own == start);
+        (!is_known).then_some(start.offset)
     }
 
     pub(super) fn snapshot_path(&self, id: SnapshotId) -> PathBuf {

@@ -273,6 +273,11 @@ impl QuorumMetaLog {
         self.host().contacts.last_observer_fetch(is_meant)
     }
 
+    /// The offset that an append gets now. Records before it may be uncommitted.
+    pub(crate) fn next_offset(&self) -> Offset {
+        self.host().core.borrow().log().end()
+    }
+
     pub async fn append(&self, epoch: ControllerEpoch, records: &[Record]) -> Result<Appended, AppendError> {
         let host = self.host();
         let had_space = self.fits(0, HANDOVER_BYTES);
