@@ -98,6 +98,7 @@ impl Runner {
 
     async fn publish_as(&mut self, image: ClusterImage, delta: Delta) {
         let image = Arc::new(image);
+        self.last_creation.follow(&image, &delta);
         self.log_broker_changes(&image, &delta);
         if self.state.leading().is_some() {
             let elections = self.state.metrics().elections();

@@ -30,7 +30,7 @@ use super::shared_state::{SharedState, Suspicion};
 use super::snapshots::Snapshots;
 use crate::image::{ClusterImage, Delta};
 use crate::record::Record;
-use crate::store::{LeadError, Leadership};
+use crate::store::{LastCreation, LeadError, Leadership};
 use types::{Backoff, BrokerId, ControllerEpoch};
 
 /// Publishes images to the shards. Runs on the control thread.
@@ -51,6 +51,7 @@ pub(super) struct Runner {
     pub(super) seen: Replayed,
     pub(super) publish: Box<dyn Publish>,
     pub(super) snapshots: Snapshots,
+    pub(super) last_creation: LastCreation,
     /// The cluster has one broker: nobody sends heartbeats.
     pub(super) is_alone: bool,
     /// The shards have started and receive images.

@@ -36,7 +36,9 @@ use super::store_watch::StoreWatch;
 use crate::controller::Controller;
 use crate::image::ClusterImage;
 use crate::record::{BrokerEndpoint, Record};
-use crate::store::{AppendError, LeadError, Member, MetaLog, OpenError, Opened, ReadError, StoreConfig};
+use crate::store::{
+    AppendError, LastCreation, LeadError, Member, MetaLog, OpenError, Opened, ReadError, StoreConfig,
+};
 use config::BrokerConfig;
 
 pub struct ServiceConfig {
@@ -204,6 +206,7 @@ pub(super) async fn prepare(
         Ok(Err(error)) => return Err(error.into()),
         Err(kind) => relocation.join(&kind, None).await?,
     };
+    let last_creation = LastCreation::check(relocation.store(), &log, member.id, &config.broker.log_dirs)?;
     let timing = &config.broker.cluster;
     let session_timeout = Duration::from_millis(timing.session_timeout_ms);
     let heartbeat_every = Duration::from_millis(timing.heartbeat_interval_ms);
@@ -271,6 +274,7 @@ pub(super) async fn prepare(
         seen,
         publish,
         snapshots: Snapshots::new(config.broker.metadata_snapshot_bytes),
+        last_creation,
         is_alone,
         has_shards: false,
         refused_until: None,

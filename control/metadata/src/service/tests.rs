@@ -546,6 +546,77 @@ fn open_transaction_is_aborted_at_the_next_start() {
     }
 }
 
+/// Breaks in production: a restore of the first log directory turns the newer partitions into strays. Or a new log is rejected.
+#[test]
+fn a_log_that_lacks_a_created_partition_is_rejected() {
+    for is_quorum in [false, true] {
+        let temp = tempfile::tempdir().expect("dir");
+        let [first, second] = ["first", "second"].map(|name| temp.path().join(name));
+        let note = second.join("ringlog-last-creation");
+        let serve = |incarnation: u128, topic: Option<&str>| {
+            let mut config = config(&first, 1, 1 << 30);
+            Arc::get_mut(&mut config.broker).expect("own").log_dirs = vec![first.clone(), second.clone()];
+            if is_quorum {
+                config.store = quorum_of_one(&first);
+            }
+            run(async {
+                let started = start(config, Box::new(Published::default())).await?;
+                let handles = Vec::from_iter(started.ports.into_iter().map(ControllerPort::attach));
+                join(&handles[0], &started.image, incarnation).await;
+                if let Some(topic) = topic {
+                    assert!(is_created(handles[0].call(create(topic)).await));
+                    let deadline = reactor::now() + Duration::from_secs(10);
+                    while std::fs::read(&note).unwrap_or_default().is_empty() && reactor::now() < deadline {
+                        reactor::sleep(Duration::from_millis(1)).await;
+                    }
+                }
+                started.service.stop().await.expect("ends well");
+                Ok::<(), StartError>(())
+            })
+        };
+        let restore = |files: &std::collections::BTreeMap<std::path::PathBuf, Vec<u8>>| {
+            std::fs::remove_dir_all(&first).expect("removes");
+            std::fs::create_dir_all(first.join("__cluster_metadata-0")).expect("creates");
+            for (path, bytes) in files {
+                std::fs::write(path, bytes).expect("writes");
+            }
+        };
+        for dir in [&first, &second] {
+            std::fs::create_dir(dir).expect("creates");
+        }
+        serve(1, None).expect("starts");
+        let before = log_files(&first);
+        serve(2, Some("new")).expect("starts");
+        let created = log_files(&first);
+        serve(3, None).expect("starts");
+
+        restore(&before);
+        let said = serve(4, None).expect_err("an older copy").to_string();
+        assert!(said.contains(&note.display().to_string()), "{said}");
+        assert!(log_files(&first) == before, "the log was changed");
+        restore(&created);
+        serve(5, None).expect("has all partitions");
+        restore(&Default::default());
+        serve(6, None).expect("a new log");
+        assert!(!note.exists());
+    }
+}
+
+fn quorum_of_one(dir: &Path) -> StoreConfig {
+    use crate::quorum::{Timers, VoterSet};
+    use crate::store::kraft::{LocalNetwork, QuorumConfig};
+    StoreConfig::Quorum(QuorumConfig {
+        dir: dir.to_owned(),
+        voters: VoterSet::parse("1@localhost:9001").expect("voters"),
+        has_records: false,
+        timers: Timers {
+            founding: Duration::ZERO,
+            ..Timers::default()
+        },
+        network: Arc::new(LocalNetwork::at(9001)),
+    })
+}
+
 /// Names and contents of the log's files.
 fn log_files(dir: &Path) -> std::collections::BTreeMap<std::path::PathBuf, Vec<u8>> {
     let entries = std::fs::read_dir(dir.join("__cluster_metadata-0")).expect("a log");

@@ -119,14 +119,14 @@ pub enum OpenError {
     Gap { log_start: Offset, snapshot_end: Offset },
     #[error(
         "the metadata log ends at {found}, but this broker has created partitions up to offset {created}: the log is an older copy, or \
-         has lost its end. Put the newer log back. To start without those partitions, remove {}; their folders are then renamed to \
-         *-stray",
-        .note.display()
+         has lost its end. Put the newer log back. To start without those partitions, remove {notes}; their folders are then renamed to \
+         *-stray"
     )]
     OlderCopy {
         found: Offset,
         created: Offset,
-        note: PathBuf,
+        /// The paths of the files that name a later offset.
+        notes: String,
     },
     #[error(
         "{damage}. If other voters run, they have the same metadata: move all files out of the folder {} and keep them, and start \

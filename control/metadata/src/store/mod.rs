@@ -11,6 +11,7 @@ mod error;
 pub mod kept;
 pub mod kraft;
 pub mod kv;
+mod last_creation;
 mod meta_log;
 mod plan;
 mod quorum;
@@ -21,6 +22,7 @@ pub mod switch;
 pub use batch::{LogBatch, describe_control};
 pub use cluster_secret::{ClusterSecret, SECRET_BYTES};
 pub use error::{AppendError, DecodeBatchError, LogFault, OpenError, ReadError, SnapshotError};
+pub(crate) use last_creation::LastCreation;
 pub use meta_log::{
     Appended, LeadError, Leadership, Member, MetaLog, Opened, Snapshot, SnapshotId, StoreConfig,
 };

@@ -10,7 +10,7 @@ use std::path::Path;
 use reactor::disk;
 use types::{ControllerEpoch, Offset};
 
-use super::embedded::{LAST_CREATION_FILE, LOG_DIR, secrecy, snapshot};
+use super::embedded::{LOG_DIR, secrecy, snapshot};
 use super::kept;
 use super::meta_log::SnapshotId;
 use super::shared::{POSITION_FILE, Position};
@@ -63,7 +63,6 @@ pub fn finish(dir: &Path) -> io::Result<()> {
     }
     // The next quorum's log has another id.
     disk::remove_if_present(&dir.join(super::kraft::SEEN_FILE))?;
-    disk::remove_if_present(&dir.join(LAST_CREATION_FILE))?;
     if store == QUORUM {
         disk::create_dir_all(&log)?;
         secrecy::restrict_directory(&log);

@@ -14,19 +14,14 @@ use super::reserve;
 use super::segment::Segment;
 use super::snapshot;
 use crate::image::ClusterImage;
-use crate::quorum::Seen;
 use crate::record::Record;
 use crate::store::batch::{self, Control, LogBatch};
 use crate::store::error::{AppendError, LogFault, OpenError, ReadError, SnapshotError};
-use crate::store::kraft::SeenFile;
 use crate::store::meta_log::{Appended, Leadership, Member, Snapshot, SnapshotId};
 use crate::store::quorum::Quorum;
 
 /// The log's directory in the data directory: topic `__cluster_metadata`, partition 0.
 pub const LOG_DIR: &str = "__cluster_metadata-0";
-/// Beside the log's directory: the end of the last batch that has created a partition. A log that ends before it is an older copy, and
-/// would turn that partition into a stray. Other records do not count, so that a damaged last batch rarely prevents a start.
-pub(in crate::store) const LAST_CREATION_FILE: &str = "ringlog-last-creation";
 
 /// Handle of the log. It belongs to the reactor on which the log was opened.
 #[derive(Clone)]
@@ -35,8 +30,6 @@ pub struct EmbeddedMetaLog(Rc<Shared>);
 struct Shared {
     dir: PathBuf,
     member: Member,
-    /// Written after the batch is durable, and never synced: an old value only protects fewer partitions.
-    last_creation: SeenFile,
     /// Set once this process has begun its epoch.
     leads: Cell<Option<ControllerEpoch>>,
     led: Notify,
@@ -85,21 +78,9 @@ impl EmbeddedMetaLog {
         } = found;
         let snapshot_end = snapshot.map_or(Offset::ZERO, |id| id.end_offset);
         let end_offset = segments.last().map_or(snapshot_end, |last| last.end_offset);
-        let last_creation = SeenFile::named(data_dir, LAST_CREATION_FILE);
-        // An empty log begins a new cluster. The broker has checked that no partitions are left for that.
-        if let Some(seen) = last_creation.stored()
-            && (1..seen.position.end_offset.0).contains(&end_offset.0)
-        {
-            return Err(OpenError::OlderCopy {
-                found: end_offset,
-                created: seen.position.end_offset,
-                note: data_dir.join(LAST_CREATION_FILE),
-            });
-        }
         Ok(EmbeddedMetaLog(Rc::new(Shared {
             dir,
             member,
-            last_creation,
             leads: Cell::new(None),
             led: Notify::new(),
             state: RefCell::new(State {
@@ -172,12 +153,6 @@ impl EmbeddedMetaLog {
         let Some(repairs) = self.0.repairs.take() else {
             return Ok(());
         };
-        if self.end_offset() == Offset::ZERO && self.0.last_creation.stored().is_some() {
-            // The note is of an earlier log. The repairs sync its directory.
-            let path = self.0.dir.with_file_name(LAST_CREATION_FILE);
-            reactor::disk::remove_if_present(&path)
-                .map_err(|error| self.fail(LogFault::new("removal", &path, &error)))?;
-        }
         let mended = repairs.carry_out(&mut self.0.state.borrow_mut().segments);
         mended.map_err(|error| {
             self.fail(match error {
@@ -202,16 +177,7 @@ impl EmbeddedMetaLog {
                 return Err(AppendError::Fenced { own: epoch, current });
             }
             let bytes = batch::encode(log.end_offset(), epoch, now(), &records)?;
-            let appended = log.write(bytes, records.len() as i64).await?;
-            let creates = |record: &Record| matches!(record, Record::Partition(_));
-            if records.iter().any(creates) {
-                let end_offset = log.end_offset();
-                log.0.last_creation.store(Seen {
-                    log_id: None,
-                    position: SnapshotId { end_offset, epoch },
-                });
-            }
-            Ok(appended)
+            log.write(bytes, records.len() as i64).await
         });
         task.await
     }

@@ -25,7 +25,6 @@ pub(in crate::store) mod secrecy;
 pub(in crate::store) mod segment;
 pub(in crate::store) mod snapshot;
 
-pub(super) use log::LAST_CREATION_FILE;
 pub use log::{EmbeddedMetaLog, LOG_DIR};
 pub(super) use snapshot::{decode as decode_snapshot, encode as encode_snapshot};
 

@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use super::*;
 use crate::image::{ClusterImage, MetadataPosition};
-use crate::record::{PartitionRecord, Record, TopicRecord};
+use crate::record::{Record, TopicRecord};
 use crate::store::batch::{self, Control};
 use crate::store::quorum::Quorum;
 use crate::store::{AppendError, Member, OpenError, ReadError, SnapshotId};
@@ -484,31 +484,4 @@ fn bootstrap_records_come_from_a_formatted_directory() {
         fs::write(&path, &bytes[..bytes.len() - 1]).expect("write");
         assert!(log.bootstrap_records().is_err());
     });
-}
-
-/// Breaks in production: an older copy of the log turns the newer partitions into strays. Or a harmless copy, or a new log, is rejected.
-#[test]
-fn a_log_that_lacks_a_created_partition_is_rejected() {
-    let temp = tempfile::tempdir().expect("dir");
-    let dir = temp.path();
-    let path = dir.join(LOG_DIR).join(segment::file_name(Offset(0)));
-    let copy_after = |record: Record| {
-        run(async {
-            let (log, epoch) = lead(dir).await;
-            log.append(epoch, &[record]).await.expect("appends");
-        });
-        fs::read(&path).expect("reads")
-    };
-    let open = |copy: &[u8]| {
-        fs::write(&path, copy).expect("writes");
-        EmbeddedMetaLog::open(dir, member()).map(drop)
-    };
-    let before = copy_after(topic(1));
-    let created = copy_after(PartitionRecord::default().into());
-    copy_after(topic(2));
-    open(&created).expect("has all partitions");
-    assert!(matches!(open(&before), Err(OpenError::OlderCopy { .. })));
-
-    fs::remove_dir_all(dir.join(LOG_DIR)).expect("removes");
-    open(&copy_after(topic(1))).expect("a new log has no note");
 }

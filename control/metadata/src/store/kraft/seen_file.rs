@@ -2,7 +2,7 @@
 //!
 //! The file is beside the log's folder, so that it outlasts an operator who empties that. It is overwritten in place, and no commit waits
 //! for its fsync: an old value only protects fewer records, and a damaged one counts as none.
-//! The embedded store keeps a note in the same format, under another name.
+//! `last_creation` keeps a note in the same format, under another name.
 
 use std::cell::{Cell, OnceCell};
 use std::io;
