@@ -3,7 +3,7 @@
 use bytes::BytesMut;
 
 use super::builder::{BuildError, assemble};
-use super::codec::{self, CodecError, Compression};
+use super::codec::{self, Compression};
 use super::error::BatchError;
 use super::view::Batch;
 
@@ -27,11 +27,7 @@ pub fn recompress(
         BuildError::Codec(error) => BatchError::Codec(error),
         // The result would exceed 2 GiB. The bound above and the worst case of every codec exclude that.
         BuildError::TooLarge { .. } | BuildError::Offset { .. } | BuildError::Empty => {
-            let codec = compression.codec;
-            BatchError::Codec(CodecError::TooLarge {
-                codec,
-                max_bytes: i32::MAX as usize,
-            })
+            compression.codec.too_large(i32::MAX as usize).into()
         }
     })
 }

@@ -188,10 +188,7 @@ fn check_records(
     }
     if codec == Codec::Lz4 && limits.origin == Origin::Client && codec::has_linked_blocks(records) {
         // Kafka's broker and its Java consumer reject linked blocks: a consumer would stop at this batch for ever.
-        return Err(BatchError::Codec(codec::CodecError::Malformed {
-            codec,
-            what: "linked blocks",
-        }));
+        return Err(codec.malformed("linked blocks").into());
     }
     codec::with_decompressed(codec, records, limits.max_decompressed_bytes, |records| {
         walk(batch, records, limits, each)

@@ -18,7 +18,6 @@ impl From<Codec> for Compression {
     }
 }
 
-/// Compresses `input`.
 pub fn compress(compression: Compression, input: &[u8]) -> Result<Vec<u8>, CodecError> {
     match compression.codec {
         Codec::None => Ok(input.to_vec()),
@@ -26,13 +25,5 @@ pub fn compress(compression: Compression, input: &[u8]) -> Result<Vec<u8>, Codec
         Codec::Snappy => snappy::write(input),
         Codec::Lz4 => lz4::write(input),
         Codec::Zstd => zstd::write(input, compression.level),
-    }
-}
-
-/// An error of the compressor itself. It never concerns the input, because every byte string can be compressed.
-pub(super) fn failed(codec: Codec, error: impl ToString) -> CodecError {
-    CodecError::Compressor {
-        codec,
-        what: error.to_string(),
     }
 }

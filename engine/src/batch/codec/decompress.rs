@@ -33,28 +33,26 @@ impl Decompressor {
         input: &'a [u8],
         max_bytes: usize,
     ) -> Result<&'a [u8], CodecError> {
-        self.scratch.trim();
+        let scratch = &mut self.scratch;
+        scratch.trim();
         let count = match codec {
-            Codec::None if input.len() > max_bytes => return Err(CodecError::TooLarge { codec, max_bytes }),
+            Codec::None if input.len() > max_bytes => return Err(codec.too_large(max_bytes)),
             Codec::None => return Ok(input),
             Codec::Gzip => self
                 .gzip
                 .get_or_insert_default()
-                .read(input, max_bytes, &mut self.scratch)?,
+                .read(input, max_bytes, scratch)?,
             Codec::Snappy => self
                 .snappy
                 .get_or_insert_default()
-                .read(input, max_bytes, &mut self.scratch)?,
-            Codec::Lz4 => lz4::read(input, max_bytes, &mut self.scratch)?,
-            Codec::Zstd => {
-                let reader = match &mut self.zstd {
-                    Some(reader) => reader,
-                    empty => empty.insert(ZstdReader::new()?),
-                };
-                reader.read(input, max_bytes, &mut self.scratch)?
-            }
+                .read(input, max_bytes, scratch)?,
+            Codec::Lz4 => lz4::read(input, max_bytes, scratch)?,
+            Codec::Zstd => match &mut self.zstd {
+                Some(reader) => reader.read(input, max_bytes, scratch)?,
+                empty => empty.insert(ZstdReader::new()?).read(input, max_bytes, scratch)?,
+            },
         };
-        Ok(self.scratch.filled(count))
+        Ok(scratch.filled(count))
     }
 
     /// Current size of the buffer.
@@ -76,7 +74,7 @@ pub fn with_decompressed<R>(
 ) -> Result<R, CodecError> {
     if codec == Codec::None {
         return if input.len() > max_bytes {
-            Err(CodecError::TooLarge { codec, max_bytes })
+            Err(codec.too_large(max_bytes))
         } else {
             Ok(look(input))
         };

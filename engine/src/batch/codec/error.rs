@@ -15,3 +15,22 @@ pub enum CodecError {
     #[error("{codec} compressor failed: {what}")]
     Compressor { codec: Codec, what: String },
 }
+
+impl Codec {
+    pub(crate) fn malformed(self, what: &'static str) -> CodecError {
+        CodecError::Malformed { codec: self, what }
+    }
+
+    pub(crate) fn too_large(self, max_bytes: usize) -> CodecError {
+        CodecError::TooLarge {
+            codec: self,
+            max_bytes,
+        }
+    }
+
+    /// An error of the compressor itself. It never concerns the input, because every byte string can be compressed.
+    pub(super) fn failed(self, error: impl ToString) -> CodecError {
+        let what = error.to_string();
+        CodecError::Compressor { codec: self, what }
+    }
+}

@@ -14,7 +14,6 @@ use std::io::Write;
 use flate2::write::GzEncoder;
 use flate2::{Crc, Decompress, FlushDecompress, Status};
 
-use super::compress::failed;
 use super::scratch::Scratch;
 use super::{Codec, CodecError};
 
@@ -57,10 +56,10 @@ impl GzipReader {
             let mut crc = Crc::new();
             crc.update(scratch.filled(filled).get(member_start..).unwrap_or_default());
             if u32::from_le_bytes(*take_array(&mut input)?) != crc.sum() {
-                return Err(malformed("bad checksum"));
+                return Err(CODEC.malformed("bad checksum"));
             }
             if u32::from_le_bytes(*take_array(&mut input)?) != (filled - member_start) as u32 {
-                return Err(malformed("bad size"));
+                return Err(CODEC.malformed("bad size"));
             }
             if input.is_empty() {
                 return Ok(filled);
@@ -82,16 +81,13 @@ impl GzipReader {
             let room = output.len();
             let (in_before, out_before) = (self.inflate.total_in(), self.inflate.total_out());
             let status = self.inflate.decompress(input, output, FlushDecompress::None);
-            let status = status.map_err(|_| malformed("bad deflate stream"))?;
+            let status = status.map_err(|_| CODEC.malformed("bad deflate stream"))?;
             let consumed = (self.inflate.total_in() - in_before) as usize;
             let produced = (self.inflate.total_out() - out_before) as usize;
             *input = input.get(consumed..).unwrap_or_default();
             *filled += produced;
             if *filled > max_bytes {
-                return Err(CodecError::TooLarge {
-                    codec: CODEC,
-                    max_bytes,
-                });
+                return Err(CODEC.too_large(max_bytes));
             }
             match status {
                 Status::StreamEnd => return Ok(()),
@@ -105,10 +101,10 @@ impl GzipReader {
 fn skip_header(input: &mut &[u8]) -> Result<(), CodecError> {
     let [first, second, method, flags, ..] = *take_array::<10>(input)?;
     if [first, second, method] != [0x1f, 0x8b, 8] {
-        return Err(malformed("not a gzip header"));
+        return Err(CODEC.malformed("not a gzip header"));
     }
     if flags & RESERVED != 0 {
-        return Err(malformed("a reserved flag"));
+        return Err(CODEC.malformed("a reserved flag"));
     }
     if flags & EXTRA != 0 {
         let length = u16::from_le_bytes(*take_array(input)?);
@@ -132,19 +128,13 @@ fn take_array<'a, const N: usize>(input: &mut &'a [u8]) -> Result<&'a [u8; N], C
     Ok(taken)
 }
 
-fn malformed(what: &'static str) -> CodecError {
-    CodecError::Malformed { codec: CODEC, what }
-}
-
 pub(super) fn write(input: &[u8], level: Option<i32>) -> Result<Vec<u8>, CodecError> {
     let level = match level {
         Some(level) if level >= 0 => level.clamp(1, 9) as u32,
         _ => DEFAULT_LEVEL,
     };
-    let mut encoder = GzEncoder::new(
-        Vec::with_capacity(input.len() / 4),
-        flate2::Compression::new(level),
-    );
-    encoder.write_all(input).map_err(|error| failed(CODEC, error))?;
-    encoder.finish().map_err(|error| failed(CODEC, error))
+    let output = Vec::with_capacity(input.len() / 4);
+    let mut encoder = GzEncoder::new(output, flate2::Compression::new(level));
+    encoder.write_all(input).map_err(|error| CODEC.failed(error))?;
+    encoder.finish().map_err(|error| CODEC.failed(error))
 }

@@ -15,7 +15,6 @@ use lz4_flex::block::{DecompressError, decompress_into, decompress_into_with_dic
 use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 use twox_hash::XxHash32;
 
-use super::compress::failed;
 use super::scratch::Scratch;
 use super::{Codec, CodecError};
 
@@ -27,6 +26,7 @@ const MAX_RATIO: usize = 255;
 const WINDOW_BYTES: usize = 64 << 10;
 
 const CODEC: Codec = Codec::Lz4;
+const TRUNCATED: CodecError = CodecError::Truncated { codec: CODEC };
 
 /// Whether the blocks of a frame refer to each other. Kafka's broker and its Java consumer reject such frames.
 pub fn has_linked_blocks(input: &[u8]) -> bool {
@@ -44,13 +44,13 @@ pub(super) fn read(input: &[u8], max_bytes: usize, scratch: &mut Scratch) -> Res
         }
         let block = input.take((word & !STORED_BIT) as usize)?;
         if block.is_empty() {
-            return Err(malformed("an empty block"));
+            return Err(CODEC.malformed("an empty block"));
         }
         if block.len() > frame.max_block_bytes {
-            return Err(malformed("a block is larger than the frame allows"));
+            return Err(CODEC.malformed("a block is larger than the frame allows"));
         }
         if frame.block_checksums && input.u32()? != XxHash32::oneshot(0, block) {
-            return Err(malformed("bad block checksum"));
+            return Err(CODEC.malformed("bad block checksum"));
         }
         filled += match word & STORED_BIT {
             0 => decode_block(block, filled, &frame, max_bytes, scratch)?,
@@ -64,16 +64,16 @@ pub(super) fn read(input: &[u8], max_bytes: usize, scratch: &mut Scratch) -> Res
     // Kafka ignores the content checksum, but liblz4 checks it, and most consumers use liblz4. Reject a frame that
     // would stop them.
     if frame.content_checksum && input.u32()? != XxHash32::oneshot(0, scratch.filled(filled)) {
-        return Err(malformed("bad content checksum"));
+        return Err(CODEC.malformed("bad content checksum"));
     }
     if frame
         .content_bytes
         .is_some_and(|announced| announced != filled as u64)
     {
-        return Err(malformed("content size differs from the announced one"));
+        return Err(CODEC.malformed("content size differs from the announced one"));
     }
     if !input.0.is_empty() {
-        return Err(malformed("bytes after the frame"));
+        return Err(CODEC.malformed("bytes after the frame"));
     }
     Ok(filled)
 }
@@ -95,11 +95,8 @@ fn decode_block(
         decompress_into(block, output)
     };
     result.map_err(|error| match error {
-        DecompressError::OutputTooSmall { .. } if allowed < possible => CodecError::TooLarge {
-            codec: CODEC,
-            max_bytes,
-        },
-        _ => malformed("bad block"),
+        DecompressError::OutputTooSmall { .. } if allowed < possible => CODEC.too_large(max_bytes),
+        _ => CODEC.malformed("bad block"),
     })
 }
 
@@ -114,34 +111,30 @@ struct Frame {
 impl Frame {
     fn read(input: &mut Input<'_>) -> Result<Frame, CodecError> {
         if input.take(4)? != MAGIC {
-            return Err(malformed("not an LZ4 frame"));
+            return Err(CODEC.malformed("not an LZ4 frame"));
         }
         let descriptor = input.0;
         let flags = input.u8()?;
         let block_descriptor = input.u8()?;
         if flags >> 6 != 1 {
-            return Err(malformed("unknown frame version"));
+            return Err(CODEC.malformed("unknown frame version"));
         }
         if flags & 0x03 != 0 {
-            return Err(malformed("a dictionary or a reserved bit"));
+            return Err(CODEC.malformed("a dictionary or a reserved bit"));
         }
         let max_block_bytes = match block_descriptor {
             0x40 => 64 << 10,
             0x50 => 256 << 10,
             0x60 => 1 << 20,
             0x70 => 4 << 20,
-            _ => return Err(malformed("bad block maximum size")),
+            _ => return Err(CODEC.malformed("bad block maximum size")),
         };
-        let content_bytes = if flags & 0x08 != 0 {
-            Some(input.u64()?)
-        } else {
-            None
-        };
+        let content_bytes = (flags & 0x08 != 0).then(|| input.u64()).transpose()?;
         let described = descriptor
             .get(..descriptor.len() - input.0.len())
             .unwrap_or_default();
         if input.u8()? != (XxHash32::oneshot(0, described) >> 8) as u8 {
-            return Err(malformed("bad header checksum"));
+            return Err(CODEC.malformed("bad header checksum"));
         }
         Ok(Frame {
             linked: flags & 0x20 == 0,
@@ -158,19 +151,13 @@ struct Input<'a>(&'a [u8]);
 
 impl<'a> Input<'a> {
     fn take(&mut self, count: usize) -> Result<&'a [u8], CodecError> {
-        let (taken, rest) = self
-            .0
-            .split_at_checked(count)
-            .ok_or(CodecError::Truncated { codec: CODEC })?;
+        let (taken, rest) = self.0.split_at_checked(count).ok_or(TRUNCATED)?;
         self.0 = rest;
         Ok(taken)
     }
 
     fn array<const N: usize>(&mut self) -> Result<[u8; N], CodecError> {
-        let (taken, rest) = self
-            .0
-            .split_first_chunk::<N>()
-            .ok_or(CodecError::Truncated { codec: CODEC })?;
+        let (taken, rest) = self.0.split_first_chunk::<N>().ok_or(TRUNCATED)?;
         self.0 = rest;
         Ok(*taken)
     }
@@ -188,16 +175,12 @@ impl<'a> Input<'a> {
     }
 }
 
-fn malformed(what: &'static str) -> CodecError {
-    CodecError::Malformed { codec: CODEC, what }
-}
-
 pub(super) fn write(input: &[u8]) -> Result<Vec<u8>, CodecError> {
     // The same settings as Kafka: independent blocks of 64 KiB, no checksums, because the batch has its CRC.
     let info = FrameInfo::new()
         .block_mode(BlockMode::Independent)
         .block_size(BlockSize::Max64KB);
     let mut encoder = FrameEncoder::with_frame_info(info, Vec::with_capacity(input.len() / 2));
-    encoder.write_all(input).map_err(|error| failed(CODEC, error))?;
-    encoder.finish().map_err(|error| failed(CODEC, error))
+    encoder.write_all(input).map_err(|error| CODEC.failed(error))?;
+    encoder.finish().map_err(|error| CODEC.failed(error))
 }

@@ -27,11 +27,11 @@ pub(super) use lz4::has_linked_blocks;
 #[derive(Copy, Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub enum Codec {
     #[default]
-    None,
-    Gzip,
-    Snappy,
-    Lz4,
-    Zstd,
+    None = 0,
+    Gzip = 1,
+    Snappy = 2,
+    Lz4 = 3,
+    Zstd = 4,
 }
 
 impl Codec {
@@ -42,13 +42,7 @@ impl Codec {
     }
 
     pub fn id(self) -> u8 {
-        match self {
-            Codec::None => 0,
-            Codec::Gzip => 1,
-            Codec::Snappy => 2,
-            Codec::Lz4 => 3,
-            Codec::Zstd => 4,
-        }
+        self as u8
     }
 
     /// The codec's name in `compression.type`.

@@ -25,7 +25,7 @@ impl Scratch {
         codec: Codec,
     ) -> Result<&mut [u8], CodecError> {
         if at >= max_bytes {
-            return Err(CodecError::TooLarge { codec, max_bytes });
+            return Err(codec.too_large(max_bytes));
         }
         if at >= self.bytes.len() {
             let doubled = self.bytes.len().saturating_mul(2);
@@ -45,7 +45,7 @@ impl Scratch {
         codec: Codec,
     ) -> Result<(&[u8], &mut [u8]), CodecError> {
         let end = at.checked_add(count).filter(|end| *end <= max_bytes);
-        let end = end.ok_or(CodecError::TooLarge { codec, max_bytes })?;
+        let end = end.ok_or(codec.too_large(max_bytes))?;
         if end > self.bytes.len() {
             let doubled = self.bytes.len().saturating_mul(2);
             self.resize(doubled.max(INITIAL_BYTES).min(max_bytes).max(end));

@@ -9,20 +9,18 @@
 
 use snap::raw::{Decoder, Encoder, decompress_len, max_compress_len};
 
-use super::compress::failed;
 use super::scratch::Scratch;
 use super::{Codec, CodecError};
 
-const MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
-const HEADER: [u8; 16] = [
-    0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0, 0, 0, 0, 1, 0, 0, 0, 1,
-];
+const MAGIC: [u8; 8] = *b"\x82SNAPPY\0";
+const HEADER: [u8; 16] = *b"\x82SNAPPY\0\0\0\0\x01\0\0\0\x01";
 /// Block size snappy-java uses by default.
 const BLOCK_BYTES: usize = 32 << 10;
 /// The densest element of a raw block has 3 bytes and produces 64.
 const MAX_RATIO: usize = 22;
 
 const CODEC: Codec = Codec::Snappy;
+const TRUNCATED: CodecError = CodecError::Truncated { codec: CODEC };
 
 #[derive(Default)]
 pub(super) struct SnappyReader {
@@ -45,24 +43,14 @@ impl SnappyReader {
             // Concatenated streams repeat the header. These bytes cannot be a block length, because it would be
             // negative.
             if rest.starts_with(&MAGIC) {
-                rest = rest
-                    .get(HEADER.len()..)
-                    .ok_or(CodecError::Truncated { codec: CODEC })?;
+                rest = rest.get(HEADER.len()..).ok_or(TRUNCATED)?;
                 continue;
             }
-            let truncated = CodecError::Truncated { codec: CODEC };
-            let Some((length, after)) = rest.split_first_chunk::<4>() else {
-                return Err(truncated);
-            };
+            let (length, after) = rest.split_first_chunk::<4>().ok_or(TRUNCATED)?;
             let Ok(length) = usize::try_from(i32::from_be_bytes(*length)) else {
-                return Err(CodecError::Malformed {
-                    codec: CODEC,
-                    what: "negative block length",
-                });
+                return Err(CODEC.malformed("negative block length"));
             };
-            let Some((block, after)) = after.split_at_checked(length) else {
-                return Err(truncated);
-            };
+            let (block, after) = after.split_at_checked(length).ok_or(TRUNCATED)?;
             filled += self.block(block, filled, max_bytes, scratch)?;
             rest = after;
         }
@@ -76,18 +64,17 @@ impl SnappyReader {
         max_bytes: usize,
         scratch: &mut Scratch,
     ) -> Result<usize, CodecError> {
-        let malformed = |what| CodecError::Malformed { codec: CODEC, what };
         if block.is_empty() {
-            return Err(CodecError::Truncated { codec: CODEC });
+            return Err(TRUNCATED);
         }
-        let announced = decompress_len(block).map_err(|_| malformed("bad length"))?;
+        let announced = decompress_len(block).map_err(|_| CODEC.malformed("bad length"))?;
         if announced > block.len().saturating_mul(MAX_RATIO) {
-            return Err(malformed("a block announces more than it can hold"));
+            return Err(CODEC.malformed("a block announces more than it can hold"));
         }
         let (_, output) = scratch.exact(at, announced, max_bytes, CODEC)?;
         self.decoder
             .decompress(block, output)
-            .map_err(|_| malformed("bad block"))
+            .map_err(|_| CODEC.malformed("bad block"))
     }
 }
 
@@ -99,7 +86,7 @@ pub(super) fn write(input: &[u8]) -> Result<Vec<u8>, CodecError> {
     for piece in input.chunks(BLOCK_BYTES) {
         let count = encoder
             .compress(piece, &mut block)
-            .map_err(|error| failed(CODEC, error))?;
+            .map_err(|error| CODEC.failed(error))?;
         framed.extend_from_slice(&(count as i32).to_be_bytes());
         framed.extend_from_slice(block.get(..count).unwrap_or_default());
     }

@@ -4,7 +4,6 @@ use std::cell::Cell;
 
 use zstd::zstd_safe::{CCtx, DCtx, compress_bound, get_error_name};
 
-use super::compress::failed;
 use super::scratch::Scratch;
 use super::{Codec, CodecError};
 
@@ -25,10 +24,7 @@ pub(super) struct ZstdReader {
 
 impl ZstdReader {
     pub(super) fn new() -> Result<Self, CodecError> {
-        let context = DCtx::try_create().ok_or(CodecError::Malformed {
-            codec: CODEC,
-            what: "no memory for a context",
-        })?;
+        let context = DCtx::try_create().ok_or(CODEC.malformed("no memory for a context"))?;
         Ok(ZstdReader { context })
     }
 
@@ -51,18 +47,8 @@ impl ZstdReader {
                 Err(OUTPUT_TOO_SMALL) if output.len() < max_bytes => {
                     at_least = output.len().saturating_add(1)
                 }
-                Err(OUTPUT_TOO_SMALL) => {
-                    return Err(CodecError::TooLarge {
-                        codec: CODEC,
-                        max_bytes,
-                    });
-                }
-                Err(code) => {
-                    return Err(CodecError::Malformed {
-                        codec: CODEC,
-                        what: get_error_name(code),
-                    });
-                }
+                Err(OUTPUT_TOO_SMALL) => return Err(CODEC.too_large(max_bytes)),
+                Err(code) => return Err(CODEC.malformed(get_error_name(code))),
             }
         }
     }
@@ -83,14 +69,11 @@ thread_local! {
 
 pub(super) fn write(input: &[u8], level: Option<i32>) -> Result<Vec<u8>, CodecError> {
     let level = level.unwrap_or(DEFAULT_LEVEL).clamp(LEVELS.0, LEVELS.1);
-    let mut context = match COMPRESSOR.take().or_else(CCtx::try_create) {
-        Some(context) => context,
-        None => return Err(failed(CODEC, "no memory for a context")),
-    };
+    let context = COMPRESSOR.take().or_else(CCtx::try_create);
+    let mut context = context.ok_or_else(|| CODEC.failed("no memory for a context"))?;
     let mut output = Vec::with_capacity(compress_bound(input.len()));
     let result = context.compress(&mut output, input, level);
     COMPRESSOR.set(Some(context));
-    result
-        .map(|_| output)
-        .map_err(|code| failed(CODEC, get_error_name(code)))
+    result.map_err(|code| CODEC.failed(get_error_name(code)))?;
+    Ok(output)
 }
