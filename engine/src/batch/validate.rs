@@ -6,7 +6,7 @@
 
 use super::codec::{self, Codec};
 use super::error::{BatchError, RecordError, RecordFault};
-use super::header::{Attributes, BatchHeader, TimestampType};
+use super::header::{BatchHeader, TimestampType};
 use super::limits::{BatchInfo, InnerCheck, Limits, Origin};
 use super::record::{Headers, RawRecord, timestamp_of};
 use super::varint::Cursor;
@@ -47,12 +47,7 @@ fn check_batch(
     limits: &Limits,
     each: impl FnMut(u32, &RawRecord<'_>),
 ) -> Result<BatchInfo, BatchError> {
-    let (batch, rest) = Batch::split_first(bytes)?;
-    if !rest.is_empty() {
-        return Err(BatchError::MoreThanOne {
-            trailing_bytes: rest.len(),
-        });
-    }
+    let batch = Batch::only(bytes)?;
     if batch.size_bytes() > limits.max_batch_bytes {
         return Err(BatchError::TooLarge {
             size_bytes: batch.size_bytes(),
@@ -63,11 +58,7 @@ fn check_batch(
     check_header(batch.header(), limits)?;
     let codec = batch.codec()?;
     let walk = match limits.inner {
-        InnerCheck::HeaderOnly => Walk {
-            max_timestamp: batch.max_timestamp(),
-            max_timestamp_delta: batch.header().last_offset_delta(),
-            records_bytes: batch.records_bytes().len(),
-        },
+        InnerCheck::HeaderOnly => Walk::of_header(&batch),
         InnerCheck::Full => check_records(&batch, codec, limits, each)?,
     };
     let attributes = batch.attributes();
@@ -111,7 +102,14 @@ fn check_header(header: &BatchHeader, limits: &Limits) -> Result<(), BatchError>
             if i64::from(last_offset_delta) + 1 != i64::from(count) {
                 return Err(mismatch);
             }
-            check_client_attributes(header.attributes())?;
+            if header.attributes().is_control() {
+                return Err(BatchError::Control);
+            }
+            // Kafka does not check this. Its cleaner would then use the client's base timestamp as the time to delete
+            // tombstones.
+            if header.attributes().has_delete_horizon() {
+                return Err(BatchError::DeleteHorizon);
+            }
             if let Some(producer) = header.producer()
                 && producer.base_sequence < Sequence(0)
             {
@@ -130,11 +128,8 @@ fn check_header(header: &BatchHeader, limits: &Limits) -> Result<(), BatchError>
             }
             // the CRC does not cover the base offset
             let base_offset = header.base_offset();
-            if base_offset
-                .0
-                .checked_add(i64::from(last_offset_delta) + 1)
-                .is_none()
-            {
+            let next_offset = base_offset.0.checked_add(i64::from(last_offset_delta) + 1);
+            if next_offset.is_none() {
                 return Err(BatchError::OffsetOverflow {
                     base_offset,
                     last_offset_delta,
@@ -151,23 +146,21 @@ fn check_header(header: &BatchHeader, limits: &Limits) -> Result<(), BatchError>
     Ok(())
 }
 
-fn check_client_attributes(attributes: Attributes) -> Result<(), BatchError> {
-    if attributes.is_control() {
-        return Err(BatchError::Control);
-    }
-    // Kafka does not check this. Its cleaner would then use the client's base timestamp as the time to delete
-    // tombstones.
-    if attributes.has_delete_horizon() {
-        return Err(BatchError::DeleteHorizon);
-    }
-    Ok(())
-}
-
 /// Facts found in one pass over the records.
 struct Walk {
     max_timestamp: Timestamp,
     max_timestamp_delta: i32,
     records_bytes: usize,
+}
+
+impl Walk {
+    fn of_header(batch: &Batch<'_>) -> Walk {
+        Walk {
+            max_timestamp: batch.max_timestamp(),
+            max_timestamp_delta: batch.last_offset_delta(),
+            records_bytes: batch.records_bytes().len(),
+        }
+    }
 }
 
 fn check_records(
@@ -179,12 +172,7 @@ fn check_records(
     let records = batch.records_bytes();
     if batch.record_count() == 0 && records.is_empty() {
         // compaction removed all records and kept the header for the producer's sequence
-        let delta = batch.header().last_offset_delta();
-        return Ok(Walk {
-            max_timestamp: batch.max_timestamp(),
-            max_timestamp_delta: delta,
-            records_bytes: 0,
-        });
+        return Ok(Walk::of_header(batch));
     }
     if codec == Codec::Lz4 && limits.origin == Origin::Client && codec::has_linked_blocks(records) {
         // Kafka's broker and its Java consumer reject linked blocks: a consumer would stop at this batch for ever.

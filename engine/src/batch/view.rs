@@ -1,9 +1,10 @@
 //! A view of one complete batch, and an iterator over concatenated batches.
 
+use std::ops::Deref;
+
 use super::error::BatchError;
-use super::header::{Attributes, BatchHeader, BatchProducer, CRC_START, HEADER_BYTES, MAGIC};
+use super::header::{BatchHeader, CRC_START, HEADER_BYTES, MAGIC};
 use super::{codec::Codec, crc};
-use types::{LeaderEpoch, Offset, Timestamp};
 
 /// Exactly one complete batch of magic 2. Its fields and records are unchecked: [`Batch::verify_crc`] checks the CRC,
 /// [`super::validate`] everything else.
@@ -11,6 +12,15 @@ use types::{LeaderEpoch, Offset, Timestamp};
 pub struct Batch<'a> {
     header: &'a BatchHeader,
     bytes: &'a [u8],
+}
+
+impl Deref for Batch<'_> {
+    type Target = BatchHeader;
+
+    #[inline]
+    fn deref(&self) -> &BatchHeader {
+        self.header
+    }
 }
 
 impl<'a> Batch<'a> {
@@ -85,59 +95,15 @@ impl<'a> Batch<'a> {
         self.bytes.len()
     }
 
-    pub fn base_offset(&self) -> Offset {
-        self.header.base_offset()
-    }
-
-    pub fn last_offset(&self) -> Offset {
-        self.header.last_offset()
-    }
-
-    pub fn next_offset(&self) -> Offset {
-        self.header.next_offset()
-    }
-
     /// Whether the batch at the start of `rest` begins before this one ends. No CRC covers a base offset, so a bit has flipped in either.
     pub fn overlaps_next(&self, rest: &[u8]) -> bool {
         BatchHeader::peek(rest).is_some_and(|next| next.base_offset() < self.next_offset())
-    }
-
-    pub fn leader_epoch(&self) -> LeaderEpoch {
-        self.header.leader_epoch()
-    }
-
-    pub fn magic(&self) -> i8 {
-        self.header.magic()
-    }
-
-    pub fn crc(&self) -> u32 {
-        self.header.crc()
-    }
-
-    pub fn attributes(&self) -> Attributes {
-        self.header.attributes()
     }
 
     pub fn codec(&self) -> Result<Codec, BatchError> {
         self.attributes()
             .codec()
             .map_err(|id| BatchError::UnknownCodec { id })
-    }
-
-    pub fn base_timestamp(&self) -> Timestamp {
-        self.header.base_timestamp()
-    }
-
-    pub fn max_timestamp(&self) -> Timestamp {
-        self.header.max_timestamp()
-    }
-
-    pub fn producer(&self) -> Option<BatchProducer> {
-        self.header.producer()
-    }
-
-    pub fn record_count(&self) -> i32 {
-        self.header.record_count()
     }
 
     /// Compares the stored CRC with the batch's bytes, in one pass.

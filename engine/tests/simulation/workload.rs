@@ -493,7 +493,7 @@ fn check_slice(
             }
         }
     }
-    let first = batches.first().map(Batch::base_offset);
+    let first = batches.first().map(|batch| batch.base_offset());
     let is_skipped = first.is_some_and(|first| first > from) && !model.is_compacted();
     world.require(!is_skipped || model.rotted, NOTHING_SKIPPED, || {
         format!("{}: a reader at {from} got {first:?}", model.partition)

@@ -58,7 +58,7 @@ impl Filter {
         purged_below: &mut Option<Offset>,
     ) -> Result<Verdict, FilterError> {
         let is_control = batch.attributes().is_control();
-        let horizon = batch.header().delete_horizon();
+        let horizon = batch.delete_horizon();
         let is_past_horizon = horizon.is_some_and(|horizon| self.expired_to >= Some(horizon));
         let (is_superfluous_marker, discards_records) = if is_control {
             let is_superfluous = transactions.is_superfluous(batch);
@@ -77,7 +77,7 @@ impl Filter {
         }
         if discards_records {
             if is_control {
-                *purged_below = Some(batch.header().next_offset());
+                *purged_below = Some(batch.next_offset());
             }
             return if stays_empty {
                 rewrite(batch, &[], None).map(Verdict::Rewritten)
@@ -95,7 +95,7 @@ impl Filter {
                 needs_horizon |= record.value.is_none();
                 kept.push(record);
             } else if is_past_horizon && record.value.is_none() {
-                *purged_below = Some(batch.header().next_offset());
+                *purged_below = Some(batch.next_offset());
             }
         }
         needs_horizon &= horizon.is_none();
@@ -143,26 +143,25 @@ fn rewrite(
     kept: &[Record<'_>],
     horizon: Option<Timestamp>,
 ) -> Result<Vec<u8>, FilterError> {
-    let header = batch.header();
-    let mut builder = BatchBuilder::new(header.base_offset())
-        .leader_epoch(header.leader_epoch())
+    let mut builder = BatchBuilder::new(batch.base_offset())
+        .leader_epoch(batch.leader_epoch())
         .compression(batch.codec()?)
-        .last_offset(header.last_offset());
-    if let Some(producer) = header.producer() {
+        .last_offset(batch.last_offset());
+    if let Some(producer) = batch.producer() {
         builder = builder.producer(producer.id, producer.epoch, producer.base_sequence);
     }
-    if header.attributes().is_transactional() {
+    if batch.attributes().is_transactional() {
         builder = builder.transactional();
     }
-    if header.attributes().is_control() {
+    if batch.attributes().is_control() {
         builder = builder.control();
     }
-    if header.attributes().timestamp_type() == TimestampType::LogAppendTime {
-        builder = builder.log_append_time(header.max_timestamp());
+    if batch.attributes().timestamp_type() == TimestampType::LogAppendTime {
+        builder = builder.log_append_time(batch.max_timestamp());
     } else if kept.is_empty() {
-        builder = builder.max_timestamp(header.max_timestamp());
+        builder = builder.max_timestamp(batch.max_timestamp());
     }
-    if let Some(horizon) = horizon.or(header.delete_horizon()).filter(|_| !kept.is_empty()) {
+    if let Some(horizon) = horizon.or(batch.delete_horizon()).filter(|_| !kept.is_empty()) {
         builder = builder.delete_horizon(horizon);
     }
     for record in kept {
