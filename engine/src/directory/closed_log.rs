@@ -7,30 +7,20 @@ use reactor::{File, OpenMode, disk};
 use uuid::Uuid;
 
 use super::dir_name::with_suffix;
-use crate::format::{FileKind, FileName, PARTITION_METADATA, Suffix, partition_metadata};
+use crate::format::{FileKind, PARTITION_METADATA, live_files, partition_metadata, read_or_empty};
 use crate::log::Log;
 use crate::segment::{is_disk_full, trash};
 
 /// Size of all segments. Blocking.
 pub fn size_bytes(dir: &Path) -> io::Result<u64> {
-    let mut bytes = 0;
-    for entry in disk::read_dir(dir)? {
-        let is_segment = FileName::parse(&entry.name)
-            .is_some_and(|name| name.kind == FileKind::Log && name.suffix == Suffix::Live);
-        if is_segment {
-            bytes += disk::stat(&dir.join(&entry.name))?.len;
-        }
-    }
-    Ok(bytes)
+    let size_of = |base_offset| Ok(disk::stat(&FileKind::Log.path(dir, base_offset))?.len);
+    live_files(dir, FileKind::Log)?.into_iter().map(size_of).sum()
 }
 
 /// Whether [`disown`] has marked the directory. Blocking.
 pub fn is_disowned(dir: &Path) -> io::Result<bool> {
-    match disk::read(&dir.join(PARTITION_METADATA)) {
-        Ok(bytes) => Ok(partition_metadata::parse(&bytes) == Ok(partition_metadata::DISOWNED)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
-        Err(error) => Err(error),
-    }
+    let bytes = read_or_empty(&dir.join(PARTITION_METADATA))?;
+    Ok(partition_metadata::parse(&bytes) == Ok(partition_metadata::DISOWNED))
 }
 
 /// Whether the directory may be what a deletion on a full disk has left: it is disowned or empty. Blocking.
@@ -63,10 +53,8 @@ fn rename_all(dirs: &[PathBuf]) -> (Vec<PathBuf>, io::Result<()>) {
         }
         parents.extend(dir.parent().filter(|parent| !parents.contains(parent)));
     }
-    (
-        doomed,
-        result.and(parents.into_iter().try_for_each(disk::sync_dir)),
-    )
+    let synced = parents.into_iter().try_for_each(disk::sync_dir);
+    (doomed, result.and(synced))
 }
 
 /// `None`: nothing is left to remove.

@@ -13,7 +13,7 @@ use super::dir_name::DirName;
 use super::files::clean_shutdown;
 use super::files::meta_properties::{MetaProperties, MetaPropertiesError};
 use super::files::offset_checkpoint::OffsetCheckpoint;
-use crate::format::{CheckpointError, PARTITION_METADATA, partition_metadata};
+use crate::format::{CheckpointError, PARTITION_METADATA, if_found, partition_metadata};
 use crate::journal::JournalError;
 use crate::log::DiskFault;
 use crate::planted::{self, Bug};
@@ -345,12 +345,10 @@ impl DataDirectory {
 /// The cluster and node that a directory belongs to, without opening it; `None` if it is new or missing.
 pub fn read_meta_properties(dir: &Path) -> Result<Option<MetaProperties>, DirectoryError> {
     let path = dir.join(META_PROPERTIES);
-    match read_if_exists(&path)? {
-        Some(bytes) => MetaProperties::parse(&bytes)
-            .map(Some)
-            .map_err(|source| DirectoryError::MetaProperties { path, source }),
-        None => Ok(None),
-    }
+    let parsed = read_if_exists(&path)?
+        .map(|bytes| MetaProperties::parse(&bytes))
+        .transpose();
+    parsed.map_err(|source| DirectoryError::MetaProperties { path, source })
 }
 
 pub(super) fn io_error(operation: &'static str, path: &Path, error: io::Error) -> DirectoryError {
@@ -371,21 +369,14 @@ pub(super) fn write(path: &Path, bytes: &[u8]) -> Result<(), DirectoryError> {
 }
 
 fn read_if_exists(path: &Path) -> Result<Option<Vec<u8>>, DirectoryError> {
-    match disk::read(path) {
-        Ok(bytes) => Ok(Some(bytes)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(io_error("read", path, error)),
-    }
+    if_found(disk::read(path)).map_err(|error| io_error("read", path, error))
 }
 
 /// Treats a missing or torn checkpoint as empty. Recovery then checks the whole log, and the log starts at its first
 /// segment.
 fn read_checkpoint(dir: &Path, name: &str) -> Result<OffsetCheckpoint, DirectoryError> {
     let path = dir.join(name);
-    let Some(bytes) = read_if_exists(&path)? else {
-        return Ok(OffsetCheckpoint::default());
-    };
-    match OffsetCheckpoint::parse(&bytes) {
+    match OffsetCheckpoint::parse(&read_if_exists(&path)?.unwrap_or_default()) {
         Ok(checkpoint) => Ok(checkpoint),
         Err(CheckpointError::Version { expected, found }) if found.parse::<u32>().is_ok() => {
             let source = CheckpointError::Version { expected, found };

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use reactor::disk::{self, Stat};
 use reactor::{File, OpenMode};
 
-use crate::format::{FileKind, FileName, REUSED_SEGMENT, Suffix};
+use crate::format::{FileKind, FileName, REUSED_SEGMENT, Suffix, if_found};
 use types::Offset;
 
 /// The copy of a partition's directory. All methods block.
@@ -70,20 +70,14 @@ impl Mirror {
             if below.is_some() && name == REUSED_SEGMENT {
                 continue;
             }
-            let path = self.from.join(&name);
-            let stat = match disk::stat(&path) {
-                Ok(stat) => stat,
-                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                Err(error) => return Err(error),
-            };
-            if self.copied.get(&name) == Some(&stat) {
+            let Some(stat) = if_found(disk::stat(&self.from.join(&name)))? else {
                 continue;
-            }
-            match self.copy_file(name, stat, max_bytes) {
-                Ok(bytes) => return Ok(Some(bytes)),
-                // Retention removed the file meanwhile. `finish` removes the copy.
-                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                Err(error) => return Err(error),
+            };
+            // Retention may remove the file meanwhile. `finish` then removes the copy.
+            if self.copied.get(&name) != Some(&stat)
+                && let Some(bytes) = if_found(self.copy_file(name, stat, max_bytes))?
+            {
+                return Ok(Some(bytes));
             }
         }
         Ok(None)

@@ -10,8 +10,7 @@ use uuid::Uuid;
 use super::dir_name::DirName;
 use crate::batch::{BatchHeader, HEADER_BYTES, MAGIC};
 use crate::format::{
-    FileKind, FileName, IndexEntry, NAME_BYTES_MAX, OffsetIndex, PARTITION_METADATA, STRAY_DIR_SUFFIX,
-    Suffix, partition_metadata,
+    FileKind, FileName, IndexEntry, NAME_BYTES_MAX, OffsetIndex, STRAY_DIR_SUFFIX, Suffix, partition_metadata,
 };
 
 /// An empty file in a stray, whose name ends with an offset.
@@ -53,7 +52,7 @@ fn read_stray(log_dir: &Path, name: &str) -> Option<Stray> {
     let path = log_dir.join(name);
     Some(Stray {
         partition,
-        topic_id: partition_metadata::parse(&disk::read(&path.join(PARTITION_METADATA)).ok()?).ok()?,
+        topic_id: partition_metadata::read(&path)?,
         late_batch: late_batch(&path).ok()?,
         path,
     })
@@ -136,7 +135,7 @@ fn batch_at(file: &File, position: u64) -> io::Result<Option<FoundBatch>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::format::stray_dir;
+    use crate::format::{PARTITION_METADATA, stray_dir};
 
     /// If this fails, a broker does not start, because the new name of a stray directory is too long.
     #[test]

@@ -6,9 +6,7 @@ use reactor::disk;
 use uuid::Uuid;
 
 use super::dir_name::DirName;
-use crate::format::{
-    FileKind, FileName, PARTITION_METADATA, REUSED_SEGMENT, STRAY_DIR_SUFFIX, Suffix, partition_metadata,
-};
+use crate::format::{FileKind, FileName, REUSED_SEGMENT, STRAY_DIR_SUFFIX, Suffix, partition_metadata};
 
 /// The allocated bytes of the replicas in one log directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -73,8 +71,7 @@ impl StrayFolder {
             Some(DirName::Partition(partition)) => Some(partition.topic),
             _ => None,
         };
-        let metadata = disk::read(&log_dir.join(name).join(PARTITION_METADATA)).ok();
-        let topic_id = metadata.and_then(|bytes| partition_metadata::parse(&bytes).ok());
+        let topic_id = partition_metadata::read(&log_dir.join(name));
         Some(StrayFolder { topic, topic_id })
     }
 }

@@ -18,6 +18,7 @@
 //! A further suffix marks a file that is being added or removed: `.cleaned` (compaction is writing it), `.swap`
 //! (complete, about to replace others), `.deleted` (replaced or expired, removed after a delay).
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use uuid::Uuid;
@@ -70,18 +71,9 @@ impl FileKind {
         }
     }
 
-    fn from_extension(extension: &str) -> Option<FileKind> {
-        [
-            FileKind::Log,
-            FileKind::OffsetIndex,
-            FileKind::TimeIndex,
-            FileKind::TransactionIndex,
-            FileKind::TransactionChecksums,
-            FileKind::Quarantine,
-            FileKind::ProducerSnapshot,
-        ]
-        .into_iter()
-        .find(|kind| kind.extension() == extension)
+    /// [`FileKind::OF_SEGMENT`], and then the producer snapshot.
+    pub(crate) fn all() -> impl Iterator<Item = FileKind> {
+        Self::OF_SEGMENT.into_iter().chain([FileKind::ProducerSnapshot])
     }
 
     /// The file of this kind that belongs to `base_offset`, without a further suffix.
@@ -137,12 +129,8 @@ impl FileName {
         if digits.len() != 20 || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
             return None;
         }
-        let base_offset = Offset(digits.parse().ok()?);
-        Some(FileName {
-            base_offset,
-            kind: FileKind::from_extension(extension)?,
-            suffix,
-        })
+        let kind = FileKind::all().find(|kind| kind.extension() == extension)?;
+        Some(FileName::new(Offset(digits.parse().ok()?), kind, suffix))
     }
 
     pub fn in_dir(&self, dir: &Path) -> PathBuf {
@@ -152,13 +140,8 @@ impl FileName {
 
 impl std::fmt::Display for FileName {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(
-            f,
-            "{:020}.{}{}",
-            self.base_offset.0,
-            self.kind.extension(),
-            self.suffix.text()
-        )
+        let (extension, suffix) = (self.kind.extension(), self.suffix.text());
+        write!(f, "{:020}.{extension}{suffix}", self.base_offset.0)
     }
 }
 
@@ -171,10 +154,7 @@ pub(crate) const NAME_BYTES_MAX: usize = 255;
 /// The new path for a stray partition directory: `topic-partition.<id>-stray` in the same parent. The front is
 /// shortened if the name would be too long.
 pub fn stray_dir(partition: &Path) -> PathBuf {
-    let name = partition
-        .file_name()
-        .and_then(|name| name.to_str())
-        .unwrap_or_default();
+    let name = partition.file_name().and_then(OsStr::to_str).unwrap_or_default();
     let id = Uuid::from_u64_pair(reactor::random_u64(), reactor::random_u64());
     let suffix = format!(".{}{STRAY_DIR_SUFFIX}", id.simple());
     let room = name.len().min(NAME_BYTES_MAX - suffix.len());
@@ -188,10 +168,7 @@ mod tests {
     #[test]
     fn names_round_trip() {
         // If we could not parse a name that we wrote, a segment would be missing after the next start.
-        for kind in FileKind::OF_SEGMENT
-            .into_iter()
-            .chain([FileKind::ProducerSnapshot])
-        {
+        for kind in FileKind::all() {
             for suffix in [Suffix::Live, Suffix::Cleaned, Suffix::Swap, Suffix::Deleted] {
                 let name = FileName::new(Offset(1234567890123), kind, suffix);
                 assert_eq!(FileName::parse(&name.to_string()), Some(name));

@@ -13,7 +13,7 @@ use super::{index_repair, producer_snapshot};
 use crate::batch::{Batch, BatchHeader, ControlRecordType};
 use crate::format::{
     AbortedTransaction, BatchAt, FileKind, Marker, Quarantine, SCAN_BYTES, ScanError, Window,
-    coordinator_epoch, transaction_index,
+    coordinator_epoch, damaged, transaction_index,
 };
 use crate::planted::{self, Bug};
 use crate::segment::{Found, LocalSegment, Segments, floor_position, read_batch};
@@ -275,12 +275,7 @@ fn content(control: &Batch<'_>) -> MarkerContent {
 /// The state in the snapshot at `offset`.
 pub(crate) fn read_snapshot(dir: &Path, offset: Offset) -> io::Result<ProducerStates> {
     let bytes = disk::read(&FileKind::ProducerSnapshot.path(dir, offset))?;
-    let entries = producer_snapshot::parse(&bytes)
-        .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
-    Ok(ProducerStates::from_entries(
-        offset,
-        entries,
-        Timestamp(i64::MIN),
-        i64::MAX,
-    ))
+    let entries = producer_snapshot::parse(&bytes).map_err(damaged)?;
+    let states = ProducerStates::from_entries(offset, entries, Timestamp(i64::MIN), i64::MAX);
+    Ok(states)
 }

@@ -16,7 +16,7 @@ use super::transaction_checksums::{self, Checksums};
 use crate::format::transaction_index::{self, ENTRY_BYTES};
 use crate::format::{
     AbortedTransaction, FileKind, Matches, ScanError, Suffix, TransactionIndexError, TransactionSummary,
-    read_or_empty,
+    damaged, read_or_empty,
 };
 use crate::segment::{Segment, Segments};
 use types::Offset;
@@ -186,10 +186,12 @@ impl TransactionReader<'_> {
             .unwritten_batches()
             .filter(|_| base_offset == active.base_offset);
         let unwritten: Vec<&[u8]> = unwritten.map(|(_, _, bytes)| &bytes[..]).collect();
-        let entries = scan.aborted_in(base_offset, &unwritten)?.ok_or_else(|| {
-            let text = format!("segment {base_offset} and its transaction index are both damaged");
-            io::Error::new(io::ErrorKind::InvalidData, text)
-        })?;
+        let hidden = || {
+            damaged(format!(
+                "segment {base_offset} and its transaction index are both damaged"
+            ))
+        };
+        let entries = scan.aborted_in(base_offset, &unwritten)?.ok_or_else(hidden)?;
         index_repair::restore(self.segments.dir(), base_offset, Offset::ZERO, &entries)?;
         Ok(entries)
     }

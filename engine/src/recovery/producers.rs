@@ -7,7 +7,7 @@ use std::path::Path;
 use reactor::disk;
 
 use super::{OpenState, Recovery};
-use crate::format::{FileKind, FileName, ScanError, Suffix, synced_segments};
+use crate::format::{FileKind, FileName, ScanError, Suffix, live_files, synced_segments};
 use crate::planted::{self, Bug};
 use crate::producers::{ProducerScan, ProducerStates, read_snapshot};
 use types::Offset;
@@ -104,16 +104,11 @@ fn synced_after_damage(dir: &Path, has_damage: bool) -> Offset {
 /// Offsets that have a snapshot. Snapshots after the end of the log describe lost records, and are removed.
 fn list(dir: &Path, end_offset: Offset) -> io::Result<BTreeSet<Offset>> {
     let mut snapshots = BTreeSet::new();
-    for entry in disk::read_dir(dir)? {
-        match FileName::parse(&entry.name) {
-            Some(name) if name.kind == FileKind::ProducerSnapshot && name.suffix == Suffix::Live => {
-                if name.base_offset > end_offset {
-                    disk::remove_file(&name.in_dir(dir))?;
-                } else {
-                    snapshots.insert(name.base_offset);
-                }
-            }
-            _ => {}
+    for offset in live_files(dir, FileKind::ProducerSnapshot)? {
+        if offset > end_offset {
+            disk::remove_file(&FileKind::ProducerSnapshot.path(dir, offset))?;
+        } else {
+            snapshots.insert(offset);
         }
     }
     Ok(snapshots)

@@ -8,7 +8,9 @@ use reactor::{File, OpenMode, disk};
 use twox_hash::XxHash3_64;
 
 use super::{OpenState, stale_length};
-use crate::format::{BULK_BYTES, FileKind, FileName, REUSED_SEGMENT, Receipt, ReusedLength, Suffix, Window};
+use crate::format::{
+    BULK_BYTES, FileKind, REUSED_SEGMENT, Receipt, ReusedLength, Window, if_found, read_or_empty,
+};
 use crate::planted::{self, Bug};
 use crate::segment::{cut_and_forget, forget_length};
 
@@ -19,20 +21,15 @@ pub(super) fn own_bytes(
     start: &OpenState,
     receipts: &[Receipt],
 ) -> io::Result<Option<ReusedLength>> {
-    let bytes = match disk::read(&dir.join(REUSED_SEGMENT)) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        bytes => bytes?,
-    };
+    let bytes = read_or_empty(&dir.join(REUSED_SEGMENT))?;
     let Some(length) = ReusedLength::parse(&bytes) else {
         return Ok(None);
     };
     if stale_length::is_left_behind(dir, length, start)? {
         return Ok(None);
     }
-    let segment = match open_segment(dir, length, OpenMode::Read) {
-        // A truncation has removed the segment.
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        segment => segment?,
+    let Some(segment) = if_found(open_segment(dir, length, OpenMode::Read))? else {
+        return Ok(None); // a truncation has removed the segment
     };
     let mut own = ReusedLength {
         bytes: follow(&segment, length, receipts)?,
@@ -59,8 +56,7 @@ pub(crate) fn end_reuse(dir: &Path, start: &OpenState, receipts: &[Receipt]) -> 
 }
 
 fn open_segment(dir: &Path, length: ReusedLength, mode: OpenMode) -> io::Result<File> {
-    let name = FileName::new(length.base_offset, FileKind::Log, Suffix::Live);
-    File::open(&name.in_dir(dir), mode)
+    File::open(&FileKind::Log.path(dir, length.base_offset), mode)
 }
 
 /// The end of the segment's own bytes: its length, and all writes behind it that have reached the disk without a gap.
@@ -105,7 +101,7 @@ mod tests {
             [(false, false, 0x0405), (true, false, 5000), (false, true, 5000)]
         {
             let dir = tempfile::tempdir().unwrap();
-            let segment = |base| FileName::new(Offset(base), FileKind::Log, Suffix::Live).in_dir(dir.path());
+            let segment = |base| FileKind::Log.path(dir.path(), Offset(base));
             std::fs::write(segment(0x0102), [7; 5000]).unwrap();
             std::fs::write(dir.path().join(REUSED_SEGMENT), LENGTH.encode()).unwrap();
             if has_later {

@@ -15,20 +15,17 @@
 use std::io;
 use std::path::Path;
 
-use reactor::{File, disk};
+use reactor::File;
 
 use super::OpenState;
-use crate::format::{BatchAt, FileKind, FileName, ReusedLength, SCAN_BYTES, ScanError, Suffix, Window};
+use crate::format::{BatchAt, FileKind, ReusedLength, SCAN_BYTES, ScanError, Window, live_files};
 use crate::planted::{self, Bug};
 
 /// Whether the log was closed, or has rolled, since the length was written.
 pub(super) fn is_left_behind(dir: &Path, length: ReusedLength, start: &OpenState) -> io::Result<bool> {
-    let entries = disk::read_dir(dir)?;
-    let mut names = entries.iter().filter_map(|entry| FileName::parse(&entry.name));
-    let is_later = |name: FileName| {
-        (name.kind, name.suffix) == (FileKind::Log, Suffix::Live) && name.base_offset > length.base_offset
-    };
-    Ok(start.clean || names.any(is_later))
+    let segments = live_files(dir, FileKind::Log)?;
+    let is_later = |base_offset| base_offset > length.base_offset;
+    Ok(start.clean || segments.into_iter().any(is_later))
 }
 
 /// Whether another broker has appended behind the segment's `own` bytes. `spare_bytes` is `None` if the file does not say it.

@@ -17,8 +17,8 @@ use super::errors::is_disk_full;
 use super::index_file::OffsetIndexFile;
 use crate::format::{
     BULK_BYTES, BatchAt, Damage, DamageAt, FileKind, FileName, IndexDamage, IndexEntry, LargestTimestamp,
-    OffsetIndex, SCAN_BYTES, ScanError, SegmentIndex, Suffix, TimeEntry, Window, damaged, relative,
-    time_index,
+    OffsetIndex, SCAN_BYTES, ScanError, SegmentIndex, Suffix, TimeEntry, Window, damaged, is_bad_file,
+    relative, time_index,
 };
 use crate::segment::read::read_from::{ReadFrom, Within};
 use types::{Offset, Timestamp};
@@ -232,15 +232,7 @@ impl Segment {
             let answer = self.open_index().and_then(|index| ask(&index));
             match answer.and_then(|entry| self.confirm(entry, read_from)) {
                 Ok(position) => return Ok(position),
-                Err(error)
-                    if attempt == 0
-                        && matches!(
-                            error.kind(),
-                            io::ErrorKind::InvalidData
-                                | io::ErrorKind::NotFound
-                                | io::ErrorKind::UnexpectedEof
-                        ) =>
-                {
+                Err(error) if attempt == 0 && is_bad_file(&error) => {
                     let path = self.path(FileKind::OffsetIndex);
                     tracing::warn!(index = %path.display(), %error, "rebuilding an index from the log");
                     self.rebuild(interval_bytes)?;

@@ -1,6 +1,5 @@
 //! Finds the end of a segment through its index files, and the few batches after their last entry.
 
-use std::io;
 use std::path::Path;
 
 use reactor::{File, disk};
@@ -8,7 +7,7 @@ use reactor::{File, disk};
 use crate::batch::BatchHeader;
 use crate::format::{
     ByteSource, Damage, DamageAt, FileKind, IndexDamage, OffsetIndex, SCAN_BYTES, ScanError, SegmentIndex,
-    TimeEntry, TimeIndex, Window, relative, time_index,
+    TimeEntry, TimeIndex, Window, damaged, relative, time_index,
 };
 use types::Offset;
 
@@ -21,9 +20,8 @@ pub(crate) fn read_tail(
     size_bytes: u64,
 ) -> Result<(SegmentIndex, Offset), ScanError> {
     let path = |kind: FileKind| kind.path(dir, base_offset);
-    let invalid = |error| io::Error::new(io::ErrorKind::InvalidData, error);
     let bytes = disk::read(&path(FileKind::OffsetIndex))?;
-    let offsets = OffsetIndex::parse(&bytes, size_bytes.max(1)).map_err(invalid)?;
+    let offsets = OffsetIndex::parse(&bytes, size_bytes.max(1)).map_err(damaged)?;
     let times = time_index::load(&path(FileKind::TimeIndex))?;
     let last = offsets.last();
     let last_time = times.last();
@@ -37,7 +35,7 @@ pub(crate) fn read_tail(
         if is_first && let Some(last) = last {
             let expected = base_offset.saturating_add(last.relative_offset.into());
             if batch.header.last_offset() != expected {
-                return Err(invalid(IndexDamage::Range { index: 0 }).into());
+                return Err(damaged(IndexDamage::Range { index: 0 }).into());
             }
         }
         if batch.header.base_offset() < end_offset {
@@ -176,7 +174,7 @@ fn confirm_largest<S: ByteSource + ?Sized>(
     if agrees {
         Ok(())
     } else {
-        Err(io::Error::new(io::ErrorKind::InvalidData, IndexDamage::Range { index: 0 }).into())
+        Err(damaged(IndexDamage::Range { index: 0 }).into())
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::errors::is_disk_full;
 use super::file::Segment;
-use crate::format::{FileKind, FileName, Suffix};
+use crate::format::{FileKind, FileName, Suffix, if_found};
 
 /// Renames the files of a segment to `.deleted`, and returns the new paths. Ignores missing files. Unlinks a file at
 /// once if the directory has no space for its longer name.
@@ -49,10 +49,8 @@ pub(crate) fn delay(delay_ms: i64) -> Duration {
 }
 
 pub(crate) async fn unlink(path: PathBuf) {
-    match reactor::remove_gently(path.clone()).await {
-        Ok(()) => {}
-        // the partition was deleted meanwhile
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-        Err(error) => tracing::warn!(path = %path.display(), %error, "deleted segment file stays"),
+    // The partition may have been deleted meanwhile.
+    if let Err(error) = if_found(reactor::remove_gently(path.clone()).await) {
+        tracing::warn!(path = %path.display(), %error, "deleted segment file stays");
     }
 }

@@ -25,15 +25,8 @@ impl OffsetCheckpoint {
     }
 
     pub fn parse(bytes: &[u8]) -> Result<Self, CheckpointError> {
-        let mut offsets = BTreeMap::new();
-        for (number, line) in parse_lines(bytes, VERSION)? {
-            let (partition, offset) = parse_line(line).ok_or_else(|| CheckpointError::Line {
-                number,
-                line: line.to_owned(),
-            })?;
-            offsets.insert(partition, offset);
-        }
-        Ok(OffsetCheckpoint(offsets))
+        let entries = parse_lines(bytes, VERSION, parse_line)?;
+        Ok(OffsetCheckpoint(entries.into_iter().collect()))
     }
 }
 
@@ -41,13 +34,8 @@ fn parse_line(line: &str) -> Option<(TopicPartition, Offset)> {
     let mut words = line.split_ascii_whitespace();
     let (topic, partition, offset) = (words.next()?, words.next()?, words.next()?);
     let offset = Offset(offset.parse().ok()?);
-    let is_whole = words.next().is_none() && offset.is_some();
-    is_whole.then(|| {
-        Some((
-            TopicPartition::new(topic, PartitionId(partition.parse().ok()?)),
-            offset,
-        ))
-    })?
+    let partition = TopicPartition::new(topic, PartitionId(partition.parse().ok()?));
+    (words.next().is_none() && offset.is_some()).then_some((partition, offset))
 }
 
 #[cfg(test)]

@@ -36,11 +36,15 @@ pub fn encode_lines(version: i32, lines: impl Iterator<Item = String>) -> Vec<u8
     format!("{version}\n{count}\n{body}").into_bytes()
 }
 
-/// The entry lines with their line numbers. Kafka creates these files empty, so an empty file has no entries.
-pub fn parse_lines(bytes: &[u8], version: i32) -> Result<Vec<(usize, &str)>, CheckpointError> {
+/// The entries, which `parse` reads from their lines. Kafka creates these files empty, so an empty file has no entries.
+pub(crate) fn parse_lines<T>(
+    bytes: &[u8],
+    version: i32,
+    parse: fn(&str) -> Option<T>,
+) -> Result<Vec<T>, CheckpointError> {
     let text = std::str::from_utf8(bytes).map_err(|_| CheckpointError::NotText)?;
-    let mut lines = text.lines().zip(1..).map(|(line, number)| (number, line));
-    let Some((_, found)) = lines.next() else {
+    let mut lines = text.lines();
+    let Some(found) = lines.next() else {
         return Ok(Vec::new());
     };
     if found.parse() != Ok(version) {
@@ -49,7 +53,7 @@ pub fn parse_lines(bytes: &[u8], version: i32) -> Result<Vec<(usize, &str)>, Che
             found: found.to_owned(),
         });
     }
-    let announced = lines.next().map_or("", |(_, announced)| announced);
+    let announced = lines.next().unwrap_or_default();
     let entries: Vec<_> = lines.collect();
     if announced.parse() != Ok(entries.len()) {
         return Err(CheckpointError::Count {
@@ -60,7 +64,13 @@ pub fn parse_lines(bytes: &[u8], version: i32) -> Result<Vec<(usize, &str)>, Che
     if !text.ends_with('\n') {
         return Err(CheckpointError::Torn);
     }
-    Ok(entries)
+    let entries = entries.into_iter().zip(3..).map(|(line, number)| {
+        parse(line).ok_or_else(|| CheckpointError::Line {
+            number,
+            line: line.to_owned(),
+        })
+    });
+    entries.collect()
 }
 
 #[cfg(test)]
@@ -73,25 +83,18 @@ mod tests {
         // recovery.
         let bytes = encode_lines(0, ["a 0 1", "b 0 2"].map(String::from).into_iter());
         assert_eq!(bytes, b"0\n2\na 0 1\nb 0 2\n");
-        assert_eq!(parse_lines(&bytes, 0), Ok(vec![(3, "a 0 1"), (4, "b 0 2")]));
-        assert!(matches!(
-            parse_lines(b"0\n2\na 0 1\n", 0),
-            Err(CheckpointError::Count { .. })
-        ));
-        assert!(matches!(
-            parse_lines(b"1\n0\n", 0),
-            Err(CheckpointError::Version { .. })
-        ));
-        assert!(matches!(
-            parse_lines(b"0\nx\n", 0),
-            Err(CheckpointError::Count { .. })
-        ));
-        assert_eq!(parse_lines(b"0\n2\na 0 1\nb 0 2", 0), Err(CheckpointError::Torn));
-        assert_eq!(parse_lines(b"\xff", 0), Err(CheckpointError::NotText));
-        assert_eq!(parse_lines(b"", 0), Ok(vec![]));
-        assert!(matches!(
-            parse_lines(b"0\n", 0),
-            Err(CheckpointError::Count { .. })
-        ));
+        let parse = |bytes: &[u8]| parse_lines(bytes, 0, |line| (line != "bad").then(|| line.to_owned()));
+        assert_eq!(parse(&bytes).unwrap(), ["a 0 1", "b 0 2"]);
+        for miscounted in [&b"0\n2\na 0 1\n"[..], b"0\nx\n", b"0\n"] {
+            assert!(matches!(parse(miscounted), Err(CheckpointError::Count { .. })));
+        }
+        for (malformed, number) in [(b"0\n2\nbad\nb 0 2\n", 3), (b"0\n2\na 0 1\nbad\n", 4)] {
+            let line = "bad".to_owned();
+            assert_eq!(parse(malformed), Err(CheckpointError::Line { number, line }));
+        }
+        assert!(matches!(parse(b"1\n0\n"), Err(CheckpointError::Version { .. })));
+        assert_eq!(parse(b"0\n2\na 0 1\nb 0 2"), Err(CheckpointError::Torn));
+        assert_eq!(parse(b"\xff"), Err(CheckpointError::NotText));
+        assert_eq!(parse(b""), Ok(vec![]));
     }
 }

@@ -23,6 +23,15 @@ pub struct EpochCache {
 const VERSION: i32 = 0;
 
 impl EpochCache {
+    /// [Assigns](EpochCache::assign) the entries in their order.
+    pub(crate) fn of(entries: &[EpochEntry]) -> EpochCache {
+        let mut cache = EpochCache::default();
+        for entry in entries {
+            cache.assign(entry.epoch, entry.start_offset);
+        }
+        cache
+    }
+
     pub fn entries(&self) -> &[EpochEntry] {
         &self.entries
     }
@@ -112,50 +121,24 @@ impl EpochCache {
         let Some(first) = after.checked_sub(1) else {
             return false;
         };
-        let changed = first > 0
-            || self
-                .entries
-                .first()
-                .is_some_and(|entry| entry.start_offset != log_start);
         self.entries.drain(..first);
-        if let Some(entry) = self.entries.first_mut() {
-            entry.start_offset = log_start;
-        }
-        changed
+        let old_start = std::mem::replace(&mut self.entries[0].start_offset, log_start);
+        first > 0 || old_start != log_start
     }
 
     /// Content of `leader-epoch-checkpoint`.
     pub fn encode(&self) -> Vec<u8> {
-        encode_lines(
-            VERSION,
-            self.entries
-                .iter()
-                .map(|entry| format!("{} {}", entry.epoch, entry.start_offset)),
-        )
+        let line = |entry: &EpochEntry| format!("{} {}", entry.epoch, entry.start_offset);
+        encode_lines(VERSION, self.entries.iter().map(line))
     }
 
     pub fn parse(bytes: &[u8]) -> Result<EpochCache, CheckpointError> {
-        let mut cache = EpochCache::default();
-        for (number, line) in parse_lines(bytes, VERSION)? {
-            let entry = line.split_once(' ').and_then(|(epoch, offset)| {
-                Some(EpochEntry {
-                    epoch: LeaderEpoch(epoch.parse().ok()?),
-                    start_offset: Offset(offset.parse().ok()?),
-                })
-            });
-            match entry {
-                Some(entry) if entry.epoch.is_some() && entry.start_offset.is_some() => {
-                    cache.assign(entry.epoch, entry.start_offset);
-                }
-                _ => {
-                    return Err(CheckpointError::Line {
-                        number,
-                        line: line.to_owned(),
-                    });
-                }
-            }
-        }
-        Ok(cache)
+        let entries = parse_lines(bytes, VERSION, |line| {
+            let (epoch, offset) = line.split_once(' ')?;
+            let (epoch, start_offset) = (LeaderEpoch(epoch.parse().ok()?), Offset(offset.parse().ok()?));
+            (epoch.is_some() && start_offset.is_some()).then_some(EpochEntry { epoch, start_offset })
+        })?;
+        Ok(EpochCache::of(&entries))
     }
 
     /// The offset at which `epoch` or the next later one begins. Without any, `log_end`.

@@ -45,6 +45,11 @@ pub fn parse(bytes: &[u8]) -> Result<Uuid, PartitionMetadataError> {
     from_base64(&topic_id).ok_or(PartitionMetadataError::TopicId(topic_id))
 }
 
+/// The topic id of a partition's directory. `None` if its file is missing, unreadable or invalid. Blocking.
+pub(crate) fn read(dir: &std::path::Path) -> Option<Uuid> {
+    parse(&reactor::disk::read(&dir.join(crate::format::PARTITION_METADATA)).ok()?).ok()
+}
+
 /// A uuid as Kafka writes it: URL-safe base64 without padding, 22 characters.
 pub fn to_base64(id: Uuid) -> String {
     UuidText(id).to_string()

@@ -24,7 +24,7 @@ use reactor::disk;
 use thiserror::Error;
 
 use crate::batch::crc::crc32c;
-use crate::format::file_name::REMOTE_PART;
+use crate::format::{REMOTE_PART, if_found};
 use types::{Offset, Timestamp};
 
 const MAGIC: &[u8; 8] = b"RNGLOGT1";
@@ -129,11 +129,10 @@ impl RemoteFile {
     /// Reads the file in a partition's directory. `None` if it is missing or damaged. Blocking.
     pub fn read(dir: &Path) -> io::Result<Option<RemoteFile>> {
         let path = dir.join(REMOTE_PART);
-        let file = match disk::read(&path) {
-            Ok(bytes) => RemoteFile::parse(&bytes).ok(),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(error),
+        let Some(bytes) = if_found(disk::read(&path))? else {
+            return Ok(None);
         };
+        let file = RemoteFile::parse(&bytes).ok();
         if file.is_none() {
             tracing::warn!(path = %path.display(), "ignored a damaged file; the manifest in the bucket replaces it");
         }

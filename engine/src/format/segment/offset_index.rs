@@ -7,8 +7,6 @@
 //! Both values grow from entry to entry. The index is derived from the log. An entry is used only if the batch at its
 //! position matches it; otherwise the index is rebuilt.
 
-use std::io;
-
 use thiserror::Error;
 
 use types::Offset;
@@ -133,10 +131,6 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<IndexEntry> {
         relative_offset,
         position,
     })
-}
-
-pub(crate) fn damaged(damage: IndexDamage) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, damage)
 }
 
 /// An offset as the indexes of a segment store it. `None` if it does not fit; then the segment is closed.

@@ -13,7 +13,8 @@ use std::path::Path;
 
 use reactor::{File, OpenMode};
 
-use super::offset_index::{IndexDamage, damaged, entry_count, parse_entries};
+use super::offset_index::{IndexDamage, entry_count, parse_entries};
+use crate::format::damaged;
 use types::Timestamp;
 
 /// Size of an entry.

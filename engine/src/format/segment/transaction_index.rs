@@ -19,10 +19,10 @@
 use std::io;
 use std::path::Path;
 
-use reactor::disk;
 use thiserror::Error;
 
 use crate::batch::{Batch, ControlRecordType, EndTransactionMarker};
+use crate::format::{damaged, read_or_empty};
 use types::{Offset, ProducerId};
 
 /// Size of an entry.
@@ -156,15 +156,8 @@ pub(crate) fn load(path: &Path) -> io::Result<Vec<AbortedTransaction>> {
     parse(&read_or_empty(path)?).map_err(|error| invalid(path, &error))
 }
 
-pub(crate) fn read_or_empty(path: &Path) -> io::Result<Vec<u8>> {
-    match disk::read(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-        read => read,
-    }
-}
-
 pub(crate) fn invalid(path: &Path, error: &TransactionIndexError) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("{}: {error}", path.display()))
+    damaged(format!("{}: {error}", path.display()))
 }
 
 /// Content of a control batch.

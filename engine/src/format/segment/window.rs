@@ -7,6 +7,7 @@ use reactor::File;
 
 use super::damage::{Damage, DamageAt};
 use crate::batch::{BatchHeader, HEADER_BYTES, MAGIC};
+use crate::format::{damaged, is_bad_file};
 use types::Offset;
 
 /// Bytes by position: a file, or a slice in tests and fuzzing.
@@ -260,10 +261,9 @@ pub enum ScanError {
 impl ScanError {
     /// Whether the file is not as it was written: its bytes are invalid, it is too short, or it is gone.
     pub fn is_of_file(&self) -> bool {
-        use io::ErrorKind::{InvalidData, NotFound, UnexpectedEof};
         match self {
             ScanError::Damaged(_) => true,
-            ScanError::Io(error) => matches!(error.kind(), InvalidData | NotFound | UnexpectedEof),
+            ScanError::Io(error) => is_bad_file(error),
         }
     }
 
@@ -271,7 +271,7 @@ impl ScanError {
     pub(crate) fn into_io(self) -> io::Error {
         match self {
             ScanError::Io(error) => error,
-            ScanError::Damaged(damage) => io::Error::new(io::ErrorKind::InvalidData, damage),
+            ScanError::Damaged(damage) => damaged(damage),
         }
     }
 }

@@ -50,10 +50,7 @@ impl Log {
             partition: self.partition(),
             source,
         })?;
-        let mut cache = EpochCache::default();
-        for entry in epochs {
-            cache.assign(entry.epoch, entry.start_offset);
-        }
+        let mut cache = EpochCache::of(epochs);
         cache.truncate_from_end(part.end);
         cache.truncate_from_start(start);
         let bootstrap = Bootstrap {

@@ -267,10 +267,7 @@ fn remove_files(dir: &Path, segments: &[LocalSegment]) -> io::Result<()> {
 /// Removes the last segment first, and syncs the directory.
 fn remove_segments(dir: &Path, segments: &[LocalSegment]) -> io::Result<()> {
     for segment in segments.iter().rev() {
-        for kind in FileKind::OF_SEGMENT
-            .into_iter()
-            .chain([FileKind::ProducerSnapshot])
-        {
+        for kind in FileKind::all() {
             disk::remove_if_present(&kind.path(dir, segment.base_offset))?;
         }
     }

@@ -2,12 +2,10 @@
 
 use std::path::Path;
 
-use reactor::disk;
-
 use super::owner::Owner;
 use super::target::Target;
 use super::{Destination, replay_into_segments, unless_waiting};
-use crate::format::{FileKind, FileName, Receipt, Suffix};
+use crate::format::{FileKind, Receipt, live_files};
 use crate::journal::{JournalError, aside};
 use types::{Offset, TopicIdPartition};
 
@@ -55,9 +53,7 @@ pub(crate) fn bring_back(
 }
 
 fn has_segments(dir: &Path) -> Result<bool, JournalError> {
-    let entries = disk::read_dir(dir).map_err(|source| JournalError::io(dir, "list directory", source))?;
-    Ok(entries.iter().any(|entry| {
-        FileName::parse(&entry.name)
-            .is_some_and(|name| name.kind == FileKind::Log && name.suffix == Suffix::Live)
-    }))
+    let segments =
+        live_files(dir, FileKind::Log).map_err(|source| JournalError::io(dir, "list directory", source))?;
+    Ok(!segments.is_empty())
 }

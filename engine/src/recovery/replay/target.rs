@@ -57,9 +57,7 @@ impl Target {
             let dir = dir.clone();
             move |source| JournalError::io(&dir, operation, source)
         };
-        let found = disk::read(&dir.join(PARTITION_METADATA))
-            .ok()
-            .and_then(|bytes| partition_metadata::parse(&bytes).ok());
+        let found = partition_metadata::read(&dir);
         if found.is_some_and(|found| found != topic_id) {
             // The directory of a deleted topic, restored by a power cut.
             disk::rename(&dir, &stray_dir(&dir)).map_err(failed("put aside"))?;

@@ -13,11 +13,9 @@ pub(super) mod read_from;
 mod slice_check;
 pub(super) mod time_lookup;
 
-use std::io;
-
 use super::list::{BatchLocation, Segments};
 use crate::cache::{ReadSlice, Span};
-use crate::format::{BatchAt, Damage, DamageAt, SCAN_BYTES, ScanError, Window};
+use crate::format::{BatchAt, Damage, DamageAt, SCAN_BYTES, ScanError, Window, damaged};
 use read_from::{ReadFrom, Within};
 use slice_check::{FailedCheck, FileSlice};
 use types::Offset;
@@ -120,8 +118,7 @@ impl FileRead<'_> {
                 ..start
             },
         );
-        let bytes = u32::try_from(end - start.position)
-            .map_err(|_| io::Error::new(io::ErrorKind::InvalidData, "a segment above 4 GiB"))?;
+        let bytes = u32::try_from(end - start.position).map_err(|_| damaged("a segment above 4 GiB"))?;
         let Some(segment) = self.segments.get_mut(start.base_offset) else {
             return Ok(ReadSlice::empty(from));
         };

@@ -6,7 +6,7 @@
 use super::read_from::ReadFrom;
 use crate::batch::{Batch, BatchHeader, MAX_DECOMPRESSED_BYTES, Record};
 use crate::format::{
-    BatchAt, FileKind, LargestTimestamp, SCAN_BYTES, ScanError, TimeEntry, Window, time_index,
+    BatchAt, FileKind, LargestTimestamp, SCAN_BYTES, ScanError, TimeEntry, Window, damaged, time_index,
 };
 use crate::segment::file::read_batch;
 use crate::segment::list::{LocalSegment, Segments};
@@ -219,12 +219,11 @@ fn find_in_batch(
     bytes: &[u8],
     wanted: impl Fn(&Record<'_>) -> bool,
 ) -> Result<Option<TimestampOffset>, ScanError> {
-    let invalid = |error| std::io::Error::new(std::io::ErrorKind::InvalidData, error);
-    let batch = Batch::only(bytes).map_err(invalid)?;
-    batch.verify_crc().map_err(invalid)?;
-    let records = batch.records(MAX_DECOMPRESSED_BYTES).map_err(invalid)?;
+    let batch = Batch::only(bytes).map_err(damaged)?;
+    batch.verify_crc().map_err(damaged)?;
+    let records = batch.records(MAX_DECOMPRESSED_BYTES).map_err(damaged)?;
     for record in &records {
-        let record = record.map_err(invalid)?;
+        let record = record.map_err(damaged)?;
         if wanted(&record) {
             return Ok(Some(TimestampOffset {
                 timestamp: record.timestamp,

@@ -13,8 +13,8 @@ use super::transactions::Transactions;
 use super::{CompactError, Sliced, Source};
 use crate::batch::Batch;
 use crate::format::{
-    AbortedTransaction, BULK_BYTES, FileKind, FileName, LargestTimestamp, SegmentIndex, Suffix, relative,
-    transaction_index,
+    AbortedTransaction, BULK_BYTES, FileKind, FileName, LargestTimestamp, SegmentIndex, Suffix, damaged,
+    relative, transaction_index,
 };
 use crate::planted::{self, Bug};
 use crate::recovery::Purge;
@@ -238,7 +238,7 @@ impl Sliced for Cleaning {
                     Verdict::Rewritten(bytes) => {
                         self.is_changed = true;
                         Batch::only(&bytes)
-                            .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+                            .map_err(damaged)
                             .and_then(|batch| output.push(&batch))
                     }
                     Verdict::Dropped => {
