@@ -36,4 +36,4 @@ pub(crate) use segment::transaction_index::{
     Marker, TransactionIndexError, coordinator_epoch, marker, parse_into,
 };
 pub(crate) use segment::transaction_summary::{Matches, TransactionSummary};
-pub(crate) use segment::window::{BULK_BYTES, BatchAt, ByteSource, SCAN_BYTES, Window, walkable_size};
+pub(crate) use segment::window::{BULK_BYTES, BatchAt, ByteSource, SCAN_BYTES, Window};

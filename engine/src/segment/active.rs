@@ -207,10 +207,8 @@ impl ActiveSegment {
     }
 
     pub(crate) fn preallocate(&mut self, segment_bytes: u32) {
-        if self
-            .file()
-            .and_then(|file| file.allocate(0, segment_bytes.into()))
-            .is_ok()
+        if let Ok(file) = self.file()
+            && file.allocate(0, segment_bytes.into()).is_ok()
         {
             self.allocated_bytes = segment_bytes.into();
         }
@@ -245,27 +243,23 @@ impl ActiveSegment {
         if (saved.offset_count, saved.time_count) == (0, 0) {
             self.remove_indexes(); // the entries do not continue the files that an earlier process may have left
         }
-        let parts = [
-            (
+        let part = |kind, position: usize, bytes| (self.path(kind), position as u64, bytes);
+        let offsets_at = saved.offset_count * offset_index::ENTRY_BYTES;
+        let times_at = saved.time_count * time_index::ENTRY_BYTES;
+        let parts = vec![
+            part(
                 FileKind::OffsetIndex,
-                saved.offset_count * offset_index::ENTRY_BYTES,
+                offsets_at,
                 offsets.encode_from(saved.offset_count),
             ),
-            (
-                FileKind::TimeIndex,
-                saved.time_count * time_index::ENTRY_BYTES,
-                times.encode_from(saved.time_count),
-            ),
+            part(FileKind::TimeIndex, times_at, times.encode_from(saved.time_count)),
         ];
-        let parts = parts.map(|(kind, at, bytes)| (self.path(kind), at as u64, bytes));
-        (
-            parts.into(),
-            SavedIndex {
-                offset_count: offsets.len(),
-                time_count: times.len(),
-                segment_bytes: self.size_bytes,
-            },
-        )
+        let next = SavedIndex {
+            offset_count: offsets.len(),
+            time_count: times.len(),
+            segment_bytes: self.size_bytes,
+        };
+        (parts, next)
     }
 
     pub(crate) fn note_saved(&mut self, aids: &RecoveryAids) {

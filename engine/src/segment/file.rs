@@ -16,9 +16,8 @@ use reactor::{DirectFile, File, Instant, OpenMode};
 use super::errors::is_disk_full;
 use super::index_file::OffsetIndexFile;
 use crate::format::{
-    BULK_BYTES, BatchAt, Damage, DamageAt, FileKind, FileName, IndexDamage, IndexEntry, LargestTimestamp,
-    OffsetIndex, SCAN_BYTES, ScanError, SegmentIndex, Suffix, TimeEntry, Window, damaged, is_bad_file,
-    relative, time_index,
+    BULK_BYTES, BatchAt, FileKind, FileName, IndexDamage, IndexEntry, LargestTimestamp, SCAN_BYTES,
+    ScanError, SegmentIndex, Suffix, TimeEntry, Window, damaged, is_bad_file, relative, time_index,
 };
 use crate::segment::read::read_from::{ReadFrom, Within};
 use types::{Offset, Timestamp};
@@ -155,7 +154,10 @@ impl Segment {
         from: Offset,
         read_from: ReadFrom,
     ) -> Result<Option<BatchAt>, ScanError> {
-        let position = self.floor(interval_bytes, from, read_from)?;
+        let position = match relative(self.base_offset, from) {
+            Some(offset) => self.floor(interval_bytes, read_from, |entry| entry.relative_offset <= offset)?,
+            None => 0,
+        };
         self.find_offset(position, self.size_bytes, read_from, from)
     }
 
@@ -168,11 +170,8 @@ impl Segment {
         from: Offset,
     ) -> Result<Option<BatchAt>, ScanError> {
         let file = &self.file()?;
-        Window::new(&Within { file, read_from }, end, SCAN_BYTES).find_offset(
-            self.base_offset,
-            position,
-            from,
-        )
+        let within = Within { file, read_from };
+        Window::new(&within, end, SCAN_BYTES).find_offset(self.base_offset, position, from)
     }
 
     /// The first `wanted` batch between `position`, which must be the start of a batch, and `end`.
@@ -187,19 +186,6 @@ impl Segment {
         Window::new(&Within { file, read_from }, end, SCAN_BYTES).find(position, wanted)
     }
 
-    /// The start of a batch at or before the one that holds `from`, from the index file.
-    fn floor(&mut self, interval_bytes: u32, from: Offset, read_from: ReadFrom) -> Result<u64, ScanError> {
-        let Some(relative_offset) = relative(self.base_offset, from) else {
-            return Ok(0);
-        };
-        self.with_index(
-            interval_bytes,
-            read_from,
-            |index| index.floor(relative_offset, read_from),
-            |index| index.floor(relative_offset),
-        )
-    }
-
     /// The start of a batch at or before `position`, from the index file.
     pub(crate) fn floor_by_position(
         &mut self,
@@ -207,29 +193,29 @@ impl Segment {
         position: u64,
         read_from: ReadFrom,
     ) -> Result<u64, ScanError> {
-        let position = u32::try_from(position).unwrap_or(u32::MAX);
-        self.with_index(
-            interval_bytes,
-            read_from,
-            |index| index.floor_by_position(position, read_from),
-            |index| index.floor_by_position(position),
-        )
+        self.floor(interval_bytes, read_from, |entry| {
+            u64::from(entry.position) <= position
+        })
     }
 
-    /// Asks the index file, and checks that the log has such a batch at the position. Rebuilds a missing or wrong index
-    /// from the log, once.
-    fn with_index(
+    /// The position in the last index entry for which `before` is true, or 0. Checks that the log has such a batch there. Rebuilds a
+    /// missing or wrong index from the log, once.
+    fn floor(
         &mut self,
         interval_bytes: u32,
         read_from: ReadFrom,
-        ask: impl Fn(&OffsetIndexFile) -> io::Result<Option<IndexEntry>>,
-        ask_unwritten: impl Fn(&OffsetIndex) -> Option<IndexEntry>,
+        before: impl Fn(&IndexEntry) -> bool + Copy,
     ) -> Result<u64, ScanError> {
         for attempt in 0..2 {
             if let Some(index) = &self.unwritten_index {
-                return Ok(ask_unwritten(&index.offsets).map_or(0, |entry| entry.position.into()));
+                return Ok(index
+                    .offsets
+                    .search(before)
+                    .map_or(0, |entry| entry.position.into()));
             }
-            let answer = self.open_index().and_then(|index| ask(&index));
+            let answer = self
+                .open_index()
+                .and_then(|index| index.search(read_from, before));
             match answer.and_then(|entry| self.confirm(entry, read_from)) {
                 Ok(position) => return Ok(position),
                 Err(error) if attempt == 0 && is_bad_file(&error) => {
@@ -260,19 +246,10 @@ impl Segment {
         };
         let position = u64::from(entry.position);
         let file = &self.file()?;
-        let batch = Window::new(&Within { file, read_from }, self.size_bytes, SCAN_BYTES).header(position);
-        if let Err(ScanError::Io(error)) = batch {
-            return Err(error);
-        }
-        let agrees = batch.is_ok_and(|batch| {
-            batch.is_some_and(|batch| {
-                relative(self.base_offset, batch.header.last_offset()) == Some(entry.relative_offset)
-            })
-        });
-        if agrees {
-            Ok(position)
-        } else {
-            Err(damaged(IndexDamage::Range { index: 0 }))
+        match Window::new(&Within { file, read_from }, self.size_bytes, SCAN_BYTES).header(position) {
+            Ok(Some(batch)) if batch.has_entry(self.base_offset, entry) => Ok(position),
+            Err(ScanError::Io(error)) => Err(error),
+            Ok(_) | Err(ScanError::Damaged(_)) => Err(damaged(IndexDamage::Range { index: 0 })),
         }
     }
 
@@ -333,9 +310,7 @@ impl Segment {
     pub(super) fn confirms_time(&mut self, interval_bytes: u32, entry: TimeEntry) -> Result<bool, ScanError> {
         let offset = self.base_offset.saturating_add(entry.relative_offset.into());
         let found = self.find(interval_bytes, offset, ReadFrom::Disk)?;
-        Ok(found.is_some_and(|batch| {
-            batch.header.base_offset() <= offset && batch.header.max_timestamp() == entry.timestamp
-        }))
+        Ok(found.is_some_and(|batch| batch.has_time(offset, entry.timestamp)))
     }
 
     /// Whether the batches confirm the last time index entry of a closed segment. The last batches must not
@@ -365,14 +340,7 @@ pub(crate) fn scan_index(
     let mut window = Window::new(file, size_bytes, SCAN_BYTES);
     let mut position = 0;
     while let Some(batch) = window.header(position)? {
-        let last_offset = batch.header.last_offset();
-        if relative(base_offset, last_offset).is_none() {
-            let damage = Damage::OffsetRange {
-                base: base_offset,
-                found: last_offset,
-            };
-            return Err(DamageAt { position, damage }.into());
-        }
+        batch.check_in_reach(base_offset)?;
         index.push_batch(interval_bytes, &batch);
         position = batch.end();
     }
@@ -403,10 +371,7 @@ pub(crate) fn read_batch(file: &File, batch: &BatchAt) -> io::Result<Vec<u8>> {
     while bytes.len() < size {
         let from = bytes.len();
         bytes.resize(size.min(from + BULK_BYTES), 0);
-        file.read_exact_at(
-            bytes.get_mut(from..).unwrap_or_default(),
-            batch.position + from as u64,
-        )?;
+        file.read_exact_at(&mut bytes[from..], batch.position + from as u64)?;
     }
     Ok(bytes)
 }

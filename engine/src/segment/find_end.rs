@@ -6,8 +6,8 @@ use reactor::{File, disk};
 
 use crate::batch::BatchHeader;
 use crate::format::{
-    ByteSource, Damage, DamageAt, FileKind, IndexDamage, OffsetIndex, SCAN_BYTES, ScanError, SegmentIndex,
-    TimeEntry, TimeIndex, Window, damaged, relative, time_index,
+    FileKind, IndexDamage, OffsetIndex, SCAN_BYTES, ScanError, SegmentIndex, TimeEntry, TimeIndex, Window,
+    damaged, relative, time_index,
 };
 use types::Offset;
 
@@ -30,22 +30,15 @@ pub(crate) fn read_tail(
     index.first_timestamp = window.header(0)?.map(|batch| batch.header.max_timestamp());
     let mut position = last.map_or(0, |entry| entry.position.into());
     let mut end_offset = base_offset;
-    let mut is_first = true;
+    let mut unconfirmed = last;
     while let Some(batch) = window.header(position)? {
-        if is_first && let Some(last) = last {
-            let expected = base_offset.saturating_add(last.relative_offset.into());
-            if batch.header.last_offset() != expected {
-                return Err(damaged(IndexDamage::Range { index: 0 }).into());
-            }
+        if unconfirmed
+            .take()
+            .is_some_and(|entry| !batch.has_entry(base_offset, entry))
+        {
+            return Err(damaged(IndexDamage::Range { index: 0 }).into());
         }
-        if batch.header.base_offset() < end_offset {
-            let damage = Damage::OffsetFalls {
-                expected: end_offset,
-                found: batch.header.base_offset(),
-            };
-            return Err(DamageAt { position, damage }.into());
-        }
-        is_first = false;
+        batch.check_follows(end_offset)?;
         index.resume(&batch);
         end_offset = batch.header.next_offset();
         position = batch.end();
@@ -81,26 +74,15 @@ pub(crate) fn read_until(
     let mut window = Window::new(file, size_bytes, SCAN_BYTES);
     index.first_timestamp = window.header(0)?.map(|batch| batch.header.max_timestamp());
     let mut position = last.map_or(0, |entry| entry.position.into());
-    let mut is_first = true;
-    loop {
-        let Some(batch) = window.header(position)? else {
-            return Ok(None);
-        };
-        if is_first && let Some(last) = last {
-            let expected = base_offset.saturating_add(last.relative_offset.into());
-            if batch.header.last_offset() != expected {
-                return Ok(None);
-            }
-        }
-        let has_entry = is_first && last.is_some();
-        is_first = false;
+    let mut unconfirmed = last;
+    while let Some(batch) = window.header(position)? {
         if batch.header.next_offset() > point {
-            return Ok(None); // `point` is inside a batch
+            break; // `point` is inside a batch
         }
-        if has_entry {
-            index.resume(&batch);
-        } else {
-            index.push_batch(interval_bytes, &batch);
+        match unconfirmed.take() {
+            Some(entry) if batch.has_entry(base_offset, entry) => index.resume(&batch),
+            Some(_) => break,
+            None => index.push_batch(interval_bytes, &batch),
         }
         position = batch.end();
         if batch.header.next_offset() == point {
@@ -108,6 +90,7 @@ pub(crate) fn read_until(
             return Ok(Some((index, position)));
         }
     }
+    Ok(None)
 }
 
 /// The start of a batch at or before the first one that ends after `offset`. Uses the index file only if the log
@@ -123,11 +106,9 @@ pub(crate) fn floor_position(
     let entry = || {
         let (index, _) = OffsetIndex::parse_front(&disk::read(&path).ok()?, size_bytes);
         let entry = index.floor(relative(base_offset, offset)?)?;
-        let batch = Window::new(file, size_bytes, SCAN_BYTES)
-            .header(entry.position.into())
-            .ok()??;
-        let expected = base_offset.saturating_add(entry.relative_offset.into());
-        (batch.header.last_offset() == expected).then_some(u64::from(entry.position))
+        let mut window = Window::new(file, size_bytes, SCAN_BYTES);
+        let batch = window.header(entry.position.into()).ok()??;
+        batch.has_entry(base_offset, entry).then_some(batch.position)
     };
     entry().unwrap_or(0)
 }
@@ -155,8 +136,8 @@ pub(crate) fn last_batch_before(
 
 /// Fails if the last entry of the time index has another timestamp than its batch. The index must then be rebuilt,
 /// because the latest timestamp of the segment comes from this entry.
-fn confirm_largest<S: ByteSource + ?Sized>(
-    window: &mut Window<'_, S>,
+fn confirm_largest(
+    window: &mut Window<'_, File>,
     base_offset: Offset,
     offsets: &OffsetIndex,
     last: Option<TimeEntry>,
@@ -165,16 +146,9 @@ fn confirm_largest<S: ByteSource + ?Sized>(
     let offset = base_offset.saturating_add(last.relative_offset.into());
     let floor = offsets.floor(last.relative_offset);
     let position = floor.map_or(0, |entry| entry.position.into());
-    let found = window.find(position, |batch| batch.header.last_offset() >= offset);
-    let agrees = found.is_ok_and(|batch| {
-        batch.is_some_and(|batch| {
-            batch.header.base_offset() <= offset && batch.header.max_timestamp() == last.timestamp
-        })
-    });
-    if agrees {
-        Ok(())
-    } else {
-        Err(damaged(IndexDamage::Range { index: 0 }).into())
+    match window.find(position, |batch| batch.header.last_offset() >= offset) {
+        Ok(Some(batch)) if batch.has_time(offset, last.timestamp) => Ok(()),
+        Ok(_) | Err(_) => Err(damaged(IndexDamage::Range { index: 0 }).into()),
     }
 }
 
@@ -184,12 +158,8 @@ pub(crate) fn last_batch_end(file: &File, base_offset: Offset, size_bytes: u64) 
     let mut window = Window::new(file, size_bytes, SCAN_BYTES);
     let (mut position, mut end_offset) = (0, base_offset);
     while let Some(batch) = window.header(position)? {
-        if batch.end() == size_bytes && batch.header.base_offset() < end_offset {
-            let damage = Damage::OffsetFalls {
-                expected: end_offset,
-                found: batch.header.base_offset(),
-            };
-            return Err(DamageAt { position, damage }.into());
+        if batch.end() == size_bytes {
+            batch.check_follows(end_offset)?;
         }
         end_offset = batch.header.next_offset();
         position = batch.end();

@@ -29,20 +29,8 @@ impl OffsetIndexFile {
         })
     }
 
-    pub(crate) fn floor(&self, relative_offset: u32, read_from: ReadFrom) -> io::Result<Option<IndexEntry>> {
-        self.search(read_from, |entry| entry.relative_offset <= relative_offset)
-    }
-
-    pub(crate) fn floor_by_position(
-        &self,
-        position: u32,
-        read_from: ReadFrom,
-    ) -> io::Result<Option<IndexEntry>> {
-        self.search(read_from, |entry| entry.position <= position)
-    }
-
-    /// The last entry for which `before` is true. It must be true up to some entry, and false for all later ones.
-    fn search(
+    /// [`OffsetIndex::search`](crate::format::OffsetIndex::search) in the file.
+    pub(crate) fn search(
         &self,
         read_from: ReadFrom,
         before: impl Fn(&IndexEntry) -> bool,
@@ -66,12 +54,8 @@ impl OffsetIndexFile {
         let mut bytes = [0; ENTRY_BYTES];
         let file = &self.file;
         Within { file, read_from }.read_exact_at(&mut bytes, index * ENTRY_BYTES as u64)?;
-        decode(&bytes)
-            .filter(|entry| u64::from(entry.position) < self.segment_bytes)
-            .ok_or_else(|| {
-                damaged(IndexDamage::Range {
-                    index: index as usize,
-                })
-            })
+        let entry = decode(&bytes).filter(|entry| u64::from(entry.position) < self.segment_bytes);
+        let index = index as usize;
+        entry.ok_or_else(|| damaged(IndexDamage::Range { index }))
     }
 }

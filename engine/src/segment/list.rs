@@ -77,10 +77,9 @@ impl Segments {
             Segment::new(dir.clone(), last_id, found.base_offset, found.size_bytes)
         };
         let mut closed = ClosedSegments::default();
-        found
-            .closed
-            .iter()
-            .for_each(|found| closed.insert(segment(found)));
+        for found in &found.closed {
+            closed.insert(segment(found));
+        }
         Segments {
             closed,
             active: ActiveSegment::new(segment(&found.active), found.active_index),
@@ -165,11 +164,8 @@ impl Segments {
         if offset >= self.active.base_offset {
             return self.active.base_offset;
         }
-        let floor = self
-            .closed
-            .range(..=offset)
-            .next_back()
-            .or_else(|| self.closed.iter().next());
+        let floor = self.closed.range(..=offset).next_back();
+        let floor = floor.or_else(|| self.closed.first_key_value());
         floor.map_or(self.active.base_offset, |(base, _)| *base)
     }
 

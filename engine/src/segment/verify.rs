@@ -16,11 +16,10 @@ use std::path::{Path, PathBuf};
 
 use reactor::{File, disk};
 
-use crate::batch::crc::crc32c_append;
-use crate::batch::{BatchHeader, CRC_START, HEADER_BYTES};
+use crate::batch::HEADER_BYTES;
 use crate::format::{
     BULK_BYTES, BadRange, BatchAt, ByteSource, Damage, DamageAt, EpochCache, FileKind, OffsetIndex,
-    Quarantine, SCAN_BYTES, ScanError, Window, relative,
+    Quarantine, SCAN_BYTES, ScanError, Window, damaged,
 };
 use types::{LeaderEpoch, Offset};
 
@@ -34,7 +33,7 @@ impl ByteSource for OnceRead {
 }
 
 /// The progress of verifying one segment.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Verification {
     pub(crate) log: PathBuf,
     pub(super) index: PathBuf,
@@ -70,14 +69,8 @@ impl Verification {
             base_offset: offsets.start,
             end: offsets.end,
             size_bytes,
-            position: 0,
             next_offset: offsets.start,
-            batches: 0,
-            quarantine: Quarantine::default(),
-            first_damage: None,
-            has_inner_gap: false,
-            epochs: EpochCache::default(),
-            false_epoch: None,
+            ..Verification::default()
         }
     }
 
@@ -95,9 +88,7 @@ impl Verification {
 
     /// Verifies about `slice_bytes` more.
     pub(crate) fn step(&mut self, slice_bytes: u64) -> io::Result<Step> {
-        let file = File::open_once(&self.log)?;
-        let from = self.position;
-        let source = OnceRead(file);
+        let (source, from) = (OnceRead(File::open_once(&self.log)?), self.position);
         let mut window = Window::new(&source, self.size_bytes, BULK_BYTES);
         while self.position < self.size_bytes && self.position - from < slice_bytes {
             match self.verify(&mut window, self.position) {
@@ -117,22 +108,14 @@ impl Verification {
     fn pass(&mut self, good: BatchAt) {
         self.batches += 1;
         let (base_offset, epoch) = (good.header.base_offset(), good.header.leader_epoch());
-        let follows_damage = self
-            .quarantine
-            .ranges()
-            .last()
-            .is_some_and(|last| last.end == self.position);
+        let last_range = self.quarantine.ranges().last();
+        let follows_damage = last_range.is_some_and(|last| last.end == self.position);
         self.has_inner_gap |= base_offset > self.next_offset && !follows_damage;
-        if epoch != LeaderEpoch::NONE
-            && self
-                .epochs
-                .epoch_of(base_offset)
-                .is_some_and(|known| known != epoch)
-        {
+        let known = self.epochs.epoch_of(base_offset);
+        if epoch != LeaderEpoch::NONE && known.is_some_and(|known| known != epoch) {
             self.false_epoch.get_or_insert(base_offset);
         }
-        self.quarantine
-            .good_from(self.position, good.header.base_offset());
+        self.quarantine.good_from(self.position, base_offset);
         self.position = good.end();
         self.next_offset = good.header.next_offset();
     }
@@ -160,88 +143,46 @@ impl Verification {
 
     /// Checks the batch at `position`: header, place between its neighbours, CRC.
     fn verify(&self, window: &mut Window<'_, OnceRead>, position: u64) -> Result<BatchAt, DamageAt> {
-        let at = |damage| DamageAt { position, damage };
-        let unreadable = |error: io::Error| at(Damage::Unreadable { kind: error.kind() });
+        let unreadable = |error: io::Error| Damage::Unreadable { kind: error.kind() }.at(position);
+        let torn = |expected, found| Damage::Torn { expected, found }.at(position);
         let batch = match window.header(position) {
-            Ok(Some(batch)) => batch,
-            Ok(None) => {
-                return Err(at(Damage::Torn {
-                    expected: HEADER_BYTES as u64,
-                    found: 0,
-                }));
-            }
+            Ok(batch) => batch.ok_or(torn(HEADER_BYTES as u64, 0))?,
             Err(ScanError::Damaged(damage)) => return Err(damage),
             Err(ScanError::Io(error)) => return Err(unreadable(error)),
         };
-        let (header, end, mut crc) = (batch.header, batch.end(), 0);
-        self.check_place(&header).map_err(at)?;
-        let read = window.each_piece(position + CRC_START as u64..end, |bytes| {
-            crc = crc32c_append(crc, bytes)
-        });
-        let (expected, found) = (batch.size_bytes, read.map_err(unreadable)? - position);
-        if found < expected {
-            return Err(at(Damage::Torn { expected, found }));
+        // Base offset and length lie outside the CRC: they must fit between the neighbours.
+        batch.check_offsets(self.base_offset, self.next_offset)?;
+        batch.check_within(&(self.base_offset..self.end))?;
+        let stored = batch.header.crc();
+        let (computed, found_bytes) = window.crc_of(&batch).map_err(unreadable)?;
+        if found_bytes < batch.size_bytes {
+            return Err(torn(batch.size_bytes, found_bytes));
         }
-        if crc != header.crc() {
-            return Err(at(Damage::Crc {
-                stored: header.crc(),
-                computed: crc,
-            }));
+        if computed != stored {
+            return Err(Damage::Crc { stored, computed }.at(position));
         }
-        // Base offsets lie outside the CRC. If two batches overlap, the one with a gap before it has the wrong offset.
-        if header.base_offset() > self.next_offset
-            && let Ok(Some(next)) = window.header(end)
-            && next.header.base_offset() < header.next_offset()
+        // If two batches overlap, the one with a gap before it has the wrong offset.
+        if batch.header.base_offset() > self.next_offset
+            && let Ok(Some(next)) = window.header(batch.end())
+            && let Err(overlap) = next.check_follows(batch.header.next_offset())
         {
-            return Err(at(Damage::OffsetFalls {
-                expected: header.next_offset(),
-                found: next.header.base_offset(),
-            }));
+            return Err(overlap.damage.at(position));
         }
         Ok(batch)
     }
 
-    /// Checks base offset and length, which lie outside the CRC: they must fit between the neighbours.
-    fn check_place(&self, header: &BatchHeader) -> Result<(), Damage> {
-        if header.last_offset_delta() < 0 {
-            return Err(Damage::OffsetDelta {
-                found: header.last_offset_delta(),
-            });
-        }
-        if header.base_offset() < self.next_offset {
-            return Err(Damage::OffsetFalls {
-                expected: self.next_offset,
-                found: header.base_offset(),
-            });
-        }
-        if header.next_offset() > self.end || relative(self.base_offset, header.last_offset()).is_none() {
-            return Err(Damage::OffsetRange {
-                base: self.base_offset,
-                found: header.last_offset(),
-            });
-        }
-        Ok(())
-    }
-
     /// Position at which the log continues after the bad batch at the current position.
     fn resume(&self, source: &OnceRead) -> u64 {
-        let index = disk::read(&self.index)
-            .ok()
-            .and_then(|bytes| OffsetIndex::parse(&bytes, self.size_bytes).ok())
-            .unwrap_or_default();
+        let index = OffsetIndex::read(&self.index, self.size_bytes).unwrap_or_default();
         let mut window = Window::new(source, self.size_bytes, SCAN_BYTES);
         if let Some(next) = self.by_length(&mut window, &index) {
             return next;
         }
-        let behind = index
-            .entries()
-            .iter()
-            .filter(|entry| u64::from(entry.position) > self.position);
-        for entry in behind {
+        for entry in index.entries() {
             let position = entry.position.into();
-            let named = self.base_offset.saturating_add(entry.relative_offset.into());
-            if let Ok(good) = self.verify(&mut window, position)
-                && good.header.last_offset() == named
+            if position > self.position
+                && let Ok(good) = self.verify(&mut window, position)
+                && good.has_entry(self.base_offset, *entry)
             {
                 return position;
             }
@@ -254,18 +195,13 @@ impl Verification {
     fn by_length(&self, window: &mut Window<'_, OnceRead>, index: &OffsetIndex) -> Option<u64> {
         let bad = window.header(self.position).ok()??;
         let next = bad.end();
-        let goal = index
-            .entries()
-            .iter()
-            .map(|entry| u64::from(entry.position))
+        let mut positions = index.entries().iter().map(|entry| u64::from(entry.position));
+        let goal = positions
             .find(|position| *position >= next)
             .unwrap_or(self.size_bytes);
         let mut position = next;
         while position < goal {
-            position = match window.header(position) {
-                Ok(Some(batch)) => batch.end(),
-                Ok(None) | Err(ScanError::Io(_) | ScanError::Damaged(_)) => return None,
-            };
+            position = window.header(position).ok()??.end();
         }
         (position == goal).then_some(next)
     }
@@ -290,12 +226,8 @@ pub(crate) fn quarantine_now(
     size_bytes: u64,
 ) -> io::Result<Quarantine> {
     let path = |kind: FileKind| kind.path(dir, base_offset);
-    let mut job = Verification::new(
-        path(FileKind::Log),
-        path(FileKind::OffsetIndex),
-        base_offset..end,
-        size_bytes,
-    );
+    let (log, index) = (path(FileKind::Log), path(FileKind::OffsetIndex));
+    let mut job = Verification::new(log, index, base_offset..end, size_bytes);
     job.step(u64::MAX)?;
     if let Err(error) = save_quarantine(&path(FileKind::Quarantine), &job.quarantine) {
         // The scrubber finds the ranges again.
@@ -312,16 +244,13 @@ pub(crate) fn load_quarantines(
     let mut quarantines = BTreeMap::new();
     for base_offset in segments {
         let path = FileKind::Quarantine.path(dir, base_offset);
-        let parsed = disk::read(&path)
-            .map_err(|error| error.to_string())
-            .and_then(|bytes| Quarantine::parse(&bytes).map_err(|error| error.to_string()));
-        match parsed {
+        match disk::read(&path).and_then(|bytes| Quarantine::parse(&bytes).map_err(damaged)) {
             Ok(quarantine) => {
                 tracing::warn!(path = %path.display(), ranges = quarantine.ranges().len(), "segment has bad ranges");
                 quarantines.insert(base_offset, quarantine);
             }
             Err(error) => {
-                tracing::warn!(path = %path.display(), error, "quarantine not read, the scrubber will find it again");
+                tracing::warn!(path = %path.display(), error = error.to_string(), "quarantine not read, the scrubber will find it again");
             }
         }
     }

@@ -3,12 +3,11 @@
 //! Pure. Recovery runs it over files, fuzz tests over slices.
 
 use super::damage::{Damage, DamageAt};
-use super::offset_index::{OffsetIndex, relative};
+use super::offset_index::OffsetIndex;
 use super::segment_index::SegmentIndex;
 use super::time_index::TimeIndex;
 use super::window::{BULK_BYTES, ByteSource, ScanError, Window};
-use crate::batch::crc::crc32c_append;
-use crate::batch::{BatchHeader, CRC_START};
+use crate::batch::BatchHeader;
 use crate::format::partition::epoch_cache::EpochEntry;
 use crate::planted::{self, Bug};
 use types::{LeaderEpoch, Offset};
@@ -53,24 +52,14 @@ impl CheckedSegment {
 
 /// Checks a whole segment held in memory.
 pub fn check_segment(bytes: &[u8], start: CheckStart) -> CheckedSegment {
-    match check_source(bytes, bytes.len() as u64, start) {
-        Ok(checked) => checked,
-        // Reading a slice cannot fail.
-        Err(_) => Check::new(start).finish(0, None),
-    }
+    let index = || SegmentIndex::new(start.base_offset);
+    // Reading a slice cannot fail.
+    check_source_from(bytes, 0, bytes.len() as u64, start, index())
+        .unwrap_or_else(|_| Check::new(start, 0, index()).checked)
 }
 
-/// Checks the first `size_bytes` of a source. Only a failed read is an error; damage is part of the result.
-fn check_source<S: ByteSource + ?Sized>(
-    source: &S,
-    size_bytes: u64,
-    start: CheckStart,
-) -> std::io::Result<CheckedSegment> {
-    let index = SegmentIndex::new(start.base_offset);
-    check_source_from(source, 0, size_bytes, start, index)
-}
-
-/// Like [`check_source`], but starts at `position`, where a batch begins. `index` covers the batches before it.
+/// Checks the first `size_bytes` of a source from `position` on, where a batch begins. `index` covers the batches before it. Only a
+/// failed read is an error; damage is part of the result.
 pub(crate) fn check_source_from<S: ByteSource + ?Sized>(
     source: &S,
     position: u64,
@@ -79,14 +68,12 @@ pub(crate) fn check_source_from<S: ByteSource + ?Sized>(
     index: SegmentIndex,
 ) -> std::io::Result<CheckedSegment> {
     let mut window = Window::new(source, size_bytes, BULK_BYTES);
-    let mut check = Check::new(start);
-    check.index = index;
-    let mut position = position;
+    let mut check = Check::new(start, position, index);
     loop {
-        match check.next(&mut window, position) {
-            Ok(Some(end)) => position = end,
-            Ok(None) => return Ok(check.finish(position, None)),
-            Err(ScanError::Damaged(damage)) => return Ok(check.finish(position, Some(damage))),
+        match check.next(&mut window) {
+            Ok(true) => {}
+            Ok(false) => return Ok(check.checked),
+            Err(ScanError::Damaged(damage)) => return Ok(check.end_with(damage)),
             Err(ScanError::Io(error)) => return Err(error),
         }
     }
@@ -94,12 +81,7 @@ pub(crate) fn check_source_from<S: ByteSource + ?Sized>(
 
 struct Check {
     start: CheckStart,
-    next_offset: Offset,
-    leader_epoch: LeaderEpoch,
-    batch_count: u64,
-    epochs: Vec<EpochEntry>,
-    index: SegmentIndex,
-    first_gap: Option<Offset>,
+    checked: CheckedSegment,
     /// Position of the last batch, if a gap precedes it.
     behind_gap: Option<u64>,
     /// Position of the last batch, if it begins an epoch.
@@ -107,128 +89,94 @@ struct Check {
 }
 
 impl Check {
-    fn new(start: CheckStart) -> Self {
+    fn new(start: CheckStart, valid_bytes: u64, index: SegmentIndex) -> Self {
         Check {
             start,
-            next_offset: start.next_offset.max(start.base_offset),
-            leader_epoch: start.leader_epoch,
-            batch_count: 0,
-            epochs: Vec::new(),
-            index: SegmentIndex::new(start.base_offset),
-            first_gap: None,
+            checked: CheckedSegment {
+                valid_bytes,
+                batch_count: 0,
+                next_offset: start.next_offset.max(start.base_offset),
+                leader_epoch: start.leader_epoch,
+                epochs: Vec::new(),
+                damage: None,
+                index,
+                first_gap: None,
+                suspect_position: None,
+            },
             behind_gap: None,
             epoch_start: None,
         }
     }
 
-    /// Checks the batch at `position` and returns its end position. `None` at the end of the segment.
-    fn next<S: ByteSource + ?Sized>(
-        &mut self,
-        window: &mut Window<'_, S>,
-        position: u64,
-    ) -> Result<Option<u64>, ScanError> {
+    /// Checks the batch behind the valid part, and adds it. Returns `false` at the end of the segment.
+    fn next<S: ByteSource + ?Sized>(&mut self, window: &mut Window<'_, S>) -> Result<bool, ScanError> {
+        let (position, checked) = (self.checked.valid_bytes, &mut self.checked);
         let Some(batch) = window.header(position)? else {
-            return Ok(None);
+            return Ok(false);
         };
-        let (header, at) = (batch.header, |damage| DamageAt { position, damage });
-        self.check_header(&header).map_err(at)?;
-        let (covered, mut computed) = (position + CRC_START as u64..batch.end(), 0);
-        if window.each_piece(covered.clone(), |bytes| computed = crc32c_append(computed, bytes))?
-            < covered.end
-        {
+        let header = &batch.header;
+        batch.check_offsets(self.start.base_offset, checked.next_offset)?;
+        check_header(header, checked.leader_epoch).map_err(|damage| damage.at(position))?;
+        let stored = header.crc();
+        let (computed, found_bytes) = window.crc_of(&batch)?;
+        if found_bytes < batch.size_bytes {
             return Err(ScanError::Io(std::io::ErrorKind::UnexpectedEof.into()));
         }
-        if computed != header.crc() && !planted::is(Bug::CrcSkippedInRecovery) {
-            return Err(at(Damage::Crc {
-                stored: header.crc(),
-                computed,
-            })
-            .into());
+        if computed != stored && !planted::is(Bug::CrcSkippedInRecovery) {
+            return Err(Damage::Crc { stored, computed }.at(position).into());
         }
 
-        self.index.push_batch(self.start.index_interval_bytes, &batch);
-        self.behind_gap = (header.base_offset() > self.next_offset).then_some(position);
-        self.first_gap = self.first_gap.or(self.behind_gap.map(|_| self.next_offset));
-        let begins_epoch = header.leader_epoch().is_some() && header.leader_epoch() > self.leader_epoch;
+        checked.index.push_batch(self.start.index_interval_bytes, &batch);
+        self.behind_gap = (header.base_offset() > checked.next_offset).then_some(position);
+        checked.first_gap = checked.first_gap.or(self.behind_gap.map(|_| checked.next_offset));
+        let (epoch, start_offset) = (header.leader_epoch(), header.base_offset());
+        let begins_epoch = epoch.is_some() && epoch > checked.leader_epoch;
         self.epoch_start = begins_epoch.then_some(position);
         if begins_epoch {
-            self.leader_epoch = header.leader_epoch();
-            self.epochs.push(EpochEntry {
-                epoch: self.leader_epoch,
-                start_offset: header.base_offset(),
-            });
+            checked.leader_epoch = epoch;
+            checked.epochs.push(EpochEntry { epoch, start_offset });
         }
-        self.next_offset = header.next_offset();
-        self.batch_count += 1;
-        Ok(Some(batch.end()))
-    }
-
-    fn check_header(&self, header: &BatchHeader) -> Result<(), Damage> {
-        let last_offset_delta = header.last_offset_delta();
-        if last_offset_delta < 0 {
-            return Err(Damage::OffsetDelta {
-                found: last_offset_delta,
-            });
-        }
-        if header.base_offset() < self.next_offset {
-            return Err(Damage::OffsetFalls {
-                expected: self.next_offset,
-                found: header.base_offset(),
-            });
-        }
-        let base = self.start.base_offset;
-        if relative(base, header.last_offset()).is_none() {
-            return Err(Damage::OffsetRange {
-                base,
-                found: header.last_offset(),
-            });
-        }
-        let count = header.record_count();
-        // Compaction removes records but keeps the offset range of their batch. So a batch has at most one record per
-        // offset.
-        if count < 0 || i64::from(count) > i64::from(last_offset_delta) + 1 {
-            return Err(Damage::RecordCount {
-                last_offset_delta,
-                found: count,
-            });
-        }
-        let leader_epoch = header.leader_epoch();
-        if leader_epoch != LeaderEpoch::NONE && leader_epoch < self.leader_epoch {
-            return Err(Damage::EpochFalls {
-                expected: self.leader_epoch,
-                found: leader_epoch,
-            });
-        }
-        Ok(())
+        checked.next_offset = header.next_offset();
+        checked.valid_bytes = batch.end();
+        checked.batch_count += 1;
+        Ok(true)
     }
 
     /// The epoch before the latest one that the check has seen.
     fn epoch_before_last(&self) -> LeaderEpoch {
-        let earlier = self.epochs.iter().rev().nth(1);
+        let earlier = self.checked.epochs.iter().rev().nth(1);
         earlier
             .map_or(self.start.leader_epoch, |entry| entry.epoch)
             .max(LeaderEpoch(0))
     }
 
-    fn finish(self, valid_bytes: u64, damage: Option<DamageAt>) -> CheckedSegment {
-        CheckedSegment {
-            first_gap: self.first_gap,
-            suspect_position: match damage.as_ref().map(|found| &found.damage) {
-                Some(Damage::OffsetFalls { .. }) => self.behind_gap,
-                Some(Damage::EpochFalls { found, .. }) if *found >= self.epoch_before_last() => {
-                    self.epoch_start
-                }
-                _ => None,
-            },
-            valid_bytes,
-            batch_count: self.batch_count,
-            next_offset: self.next_offset,
-            leader_epoch: self.leader_epoch,
-            epochs: self.epochs,
-            damage,
-            index: self.index,
-        }
+    fn end_with(mut self, damage: DamageAt) -> CheckedSegment {
+        self.checked.suspect_position = match damage.damage {
+            Damage::OffsetFalls { .. } => self.behind_gap,
+            Damage::EpochFalls { found, .. } if found >= self.epoch_before_last() => self.epoch_start,
+            _ => None,
+        };
+        self.checked.damage = Some(damage);
+        self.checked
     }
+}
+
+/// Checks the record count and the leader epoch. The previous batch has the epoch `expected`.
+fn check_header(header: &BatchHeader, expected: LeaderEpoch) -> Result<(), Damage> {
+    let (found, last_offset_delta) = (header.record_count(), header.last_offset_delta());
+    // Compaction removes records but keeps the offset range of their batch. So a batch has at most one record per
+    // offset.
+    if found < 0 || i64::from(found) > i64::from(last_offset_delta) + 1 {
+        return Err(Damage::RecordCount {
+            last_offset_delta,
+            found,
+        });
+    }
+    let found = header.leader_epoch();
+    if found != LeaderEpoch::NONE && found < expected {
+        return Err(Damage::EpochFalls { expected, found });
+    }
+    Ok(())
 }
 
 #[cfg(test)]

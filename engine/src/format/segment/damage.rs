@@ -37,6 +37,15 @@ pub enum Damage {
     Quarantined { end: u64, next_offset: Offset },
 }
 
+impl Damage {
+    pub(crate) fn at(self, position: u64) -> DamageAt {
+        DamageAt {
+            position,
+            damage: self,
+        }
+    }
+}
+
 /// Damage and its position in the segment.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("at position {position}: {damage}")]

@@ -7,6 +7,8 @@
 //! Both values grow from entry to entry. The index is derived from the log. An entry is used only if the batch at its
 //! position matches it; otherwise the index is rebuilt.
 
+use std::path::Path;
+
 use thiserror::Error;
 
 use types::Offset;
@@ -43,6 +45,11 @@ impl OffsetIndex {
     pub fn parse(bytes: &[u8], segment_bytes: u64) -> Result<OffsetIndex, IndexDamage> {
         let (index, result) = OffsetIndex::parse_front(bytes, segment_bytes);
         result.map(|()| index)
+    }
+
+    /// `None` if the file is missing, unreadable or invalid. Blocking.
+    pub(crate) fn read(path: &Path, segment_bytes: u64) -> Option<OffsetIndex> {
+        OffsetIndex::parse(&reactor::disk::read(path).ok()?, segment_bytes).ok()
     }
 
     /// Parses a file that may be torn, or longer than its entries. Stops at the first invalid entry, and returns its damage.
@@ -109,15 +116,17 @@ impl OffsetIndex {
     /// The last entry at or before an offset. The search for the offset starts at its position, or at 0 without an
     /// entry.
     pub fn floor(&self, relative_offset: u32) -> Option<IndexEntry> {
-        let after = self
-            .entries
-            .partition_point(|entry| entry.relative_offset <= relative_offset);
-        self.entries.get(after.checked_sub(1)?).copied()
+        self.search(|entry| entry.relative_offset <= relative_offset)
     }
 
     /// The last entry whose position is at or before `position`.
     pub fn floor_by_position(&self, position: u32) -> Option<IndexEntry> {
-        let after = self.entries.partition_point(|entry| entry.position <= position);
+        self.search(|entry| entry.position <= position)
+    }
+
+    /// The last entry for which `before` is true. It must be true up to some entry, and false for all later ones.
+    pub(crate) fn search(&self, before: impl Fn(&IndexEntry) -> bool) -> Option<IndexEntry> {
+        let after = self.entries.partition_point(before);
         self.entries.get(after.checked_sub(1)?).copied()
     }
 }
@@ -136,9 +145,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<IndexEntry> {
 /// An offset as the indexes of a segment store it. `None` if it does not fit; then the segment is closed.
 pub(crate) fn relative(base_offset: Offset, offset: Offset) -> Option<u32> {
     let delta = offset.0.checked_sub(base_offset.0)?;
-    i32::try_from(delta)
-        .ok()
-        .and_then(|delta| u32::try_from(delta).ok())
+    u32::try_from(i32::try_from(delta).ok()?).ok()
 }
 
 /// Decodes the entries at the front of an index file, as long as each follows the one before it. Also returns why they end early.

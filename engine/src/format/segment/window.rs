@@ -6,27 +6,39 @@ use std::ops::Range;
 use reactor::File;
 
 use super::damage::{Damage, DamageAt};
-use crate::batch::{BatchHeader, HEADER_BYTES, MAGIC};
+use super::offset_index::{IndexEntry, relative};
+use crate::batch::crc::crc32c_append;
+use crate::batch::{BatchHeader, CRC_START, HEADER_BYTES, MAGIC};
 use crate::format::{damaged, is_bad_file};
-use types::Offset;
+use types::{Offset, Timestamp};
 
 /// Bytes by position: a file, or a slice in tests and fuzzing.
 pub trait ByteSource {
     /// May read less than requested. Returns 0 at or past the end.
     fn read_at(&self, buf: &mut [u8], position: u64) -> io::Result<usize>;
+
+    /// Reads until `buf` has at least `wanted` bytes, or the source ends. Returns their number.
+    fn read_at_least(&self, buf: &mut [u8], position: u64, wanted: usize) -> io::Result<usize> {
+        let mut filled = 0;
+        while filled < wanted {
+            match self.read_at(
+                buf.get_mut(filled..).unwrap_or_default(),
+                position + filled as u64,
+            ) {
+                Ok(0) => break,
+                Ok(count) => filled += count,
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(filled)
+    }
 }
 
 impl ByteSource for [u8] {
     fn read_at(&self, buf: &mut [u8], position: u64) -> io::Result<usize> {
-        let rest = usize::try_from(position)
-            .ok()
-            .and_then(|at| self.get(at..))
-            .unwrap_or_default();
-        let count = rest.len().min(buf.len());
-        if let (Some(to), Some(from)) = (buf.get_mut(..count), rest.get(..count)) {
-            to.copy_from_slice(from);
-        }
-        Ok(count)
+        let rest = usize::try_from(position).ok().and_then(|at| self.get(at..));
+        io::Read::read(&mut rest.unwrap_or_default(), buf)
     }
 }
 
@@ -86,20 +98,10 @@ impl<'s, S: ByteSource + ?Sized> Window<'s, S> {
             // never more than the remaining bytes: clearing a MiB for a short segment costs more than checking it
             self.buffer.resize(room, 0);
         }
-        self.start = position;
-        self.filled = 0;
-        while self.filled < wanted {
-            let at = position + self.filled as u64;
-            match self
-                .source
-                .read_at(self.buffer.get_mut(self.filled..room).unwrap_or_default(), at)
-            {
-                Ok(0) => break,
-                Ok(count) => self.filled += count,
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(error),
-            }
-        }
+        (self.start, self.filled) = (position, 0);
+        self.filled = self
+            .source
+            .read_at_least(&mut self.buffer[..room], position, wanted)?;
         Ok(())
     }
 
@@ -112,30 +114,18 @@ impl<'s, S: ByteSource + ?Sized> Window<'s, S> {
         }
         let bytes = self.bytes(position, HEADER_BYTES)?;
         let Some(header) = BatchHeader::peek(bytes).copied() else {
-            return Err(DamageAt {
-                position,
-                damage: Damage::Torn {
-                    expected: HEADER_BYTES as u64,
-                    found: remaining,
-                },
-            }
-            .into());
+            let (expected, found) = (HEADER_BYTES as u64, remaining);
+            return Err(Damage::Torn { expected, found }.at(position).into());
         };
-        let size_bytes = walkable_size(&header, remaining).map_err(|damage| DamageAt { position, damage })?;
-        Ok(Some(BatchAt {
-            position,
-            size_bytes,
-            header,
-        }))
+        Ok(Some(BatchAt::new(header, position, remaining)?))
     }
 
     /// The first `wanted` batch from `position` on. Reads headers only.
     pub(crate) fn find(
         &mut self,
-        position: u64,
+        mut position: u64,
         mut wanted: impl FnMut(&BatchAt) -> bool,
     ) -> Result<Option<BatchAt>, ScanError> {
-        let mut position = position;
         while let Some(batch) = self.header(position)? {
             if wanted(&batch) {
                 return Ok(Some(batch));
@@ -157,11 +147,9 @@ impl<'s, S: ByteSource + ?Sized> Window<'s, S> {
     ) -> Result<Option<BatchAt>, ScanError> {
         let (mut expected, mut fallen) = (base_offset, None);
         let batch = self.find(position, |batch| {
-            let (position, found) = (batch.position, batch.header.base_offset());
-            if found < expected {
-                let damage = Damage::OffsetFalls { expected, found };
-                fallen = Some(DamageAt { position, damage });
-            } else if found <= from {
+            if let Err(damage) = batch.check_follows(expected) {
+                fallen = Some(damage);
+            } else if batch.header.base_offset() <= from {
                 fallen = None;
             }
             expected = batch.header.next_offset();
@@ -179,10 +167,8 @@ impl<'s, S: ByteSource + ?Sized> Window<'s, S> {
     ) -> io::Result<u64> {
         let mut position = positions.start;
         while position < positions.end {
-            let bytes = self.bytes(
-                position,
-                usize::try_from(positions.end - position).unwrap_or(usize::MAX),
-            )?;
+            let wanted = usize::try_from(positions.end - position).unwrap_or(usize::MAX);
+            let bytes = self.bytes(position, wanted)?;
             if bytes.is_empty() {
                 break;
             }
@@ -191,27 +177,12 @@ impl<'s, S: ByteSource + ?Sized> Window<'s, S> {
         }
         Ok(position)
     }
-}
 
-/// Size of a batch according to its header, if the header is valid and the batch ends within `remaining` bytes.
-pub(crate) fn walkable_size(header: &BatchHeader, remaining: u64) -> Result<u64, Damage> {
-    if header.magic() != MAGIC {
-        return Err(Damage::Magic {
-            found: header.magic(),
-        });
-    }
-    match u64::try_from(header.size_bytes()) {
-        Ok(size) if size < HEADER_BYTES as u64 => Err(Damage::Size {
-            found: header.size_bytes(),
-        }),
-        Ok(size) if size > remaining => Err(Damage::Torn {
-            expected: size,
-            found: remaining,
-        }),
-        Ok(size) => Ok(size),
-        Err(_) => Err(Damage::Size {
-            found: header.size_bytes(),
-        }),
+    /// Computes the CRC of a batch. Also returns the bytes of the batch that the source has.
+    pub(crate) fn crc_of(&mut self, batch: &BatchAt) -> io::Result<(u32, u64)> {
+        let (covered, mut crc) = (batch.position + CRC_START as u64..batch.end(), 0);
+        let end = self.each_piece(covered, |bytes| crc = crc32c_append(crc, bytes))?;
+        Ok((crc, end - batch.position))
     }
 }
 
@@ -224,26 +195,77 @@ pub struct BatchAt {
 }
 
 impl BatchAt {
+    /// Fails unless the header is valid, and the batch ends within `remaining` bytes.
+    pub(crate) fn new(header: BatchHeader, position: u64, remaining: u64) -> Result<BatchAt, DamageAt> {
+        let found = header.size_bytes();
+        let damage = match u64::try_from(found) {
+            _ if header.magic() != MAGIC => Damage::Magic {
+                found: header.magic(),
+            },
+            Ok(size) if size < HEADER_BYTES as u64 => Damage::Size { found },
+            Ok(expected) if expected > remaining => Damage::Torn {
+                expected,
+                found: remaining,
+            },
+            Ok(size_bytes) => {
+                return Ok(BatchAt {
+                    position,
+                    size_bytes,
+                    header,
+                });
+            }
+            Err(_) => Damage::Size { found },
+        };
+        Err(damage.at(position))
+    }
+
+    /// Checks the offsets against each other, the end of the previous batch, and the reach of the segment's indexes.
+    pub(crate) fn check_offsets(&self, base_offset: Offset, expected: Offset) -> Result<(), DamageAt> {
+        let found = self.header.last_offset_delta();
+        if found < 0 {
+            return Err(Damage::OffsetDelta { found }.at(self.position));
+        }
+        self.check_follows(expected)?;
+        self.check_in_reach(base_offset)
+    }
+
+    /// Fails if no index of the segment that begins at `base` can name the last offset.
+    pub(crate) fn check_in_reach(&self, base: Offset) -> Result<(), DamageAt> {
+        let found = self.header.last_offset();
+        match relative(base, found) {
+            None => Err(Damage::OffsetRange { base, found }.at(self.position)),
+            Some(_) => Ok(()),
+        }
+    }
+
+    /// Whether this batch confirms an entry of the time index: it has that offset, and that is its max timestamp.
+    pub(crate) fn has_time(&self, offset: Offset, timestamp: Timestamp) -> bool {
+        self.header.base_offset() <= offset && self.header.max_timestamp() == timestamp
+    }
+
+    /// Whether an entry of the offset index names this batch, in the segment that begins at `base_offset`.
+    pub(crate) fn has_entry(&self, base_offset: Offset, entry: IndexEntry) -> bool {
+        relative(base_offset, self.header.last_offset()) == Some(entry.relative_offset)
+    }
+
     pub fn end(&self) -> u64 {
         self.position + self.size_bytes
     }
 
     /// Fails if the batch begins before `expected`, where the previous one ends. A bit has flipped in the base offset of either.
     pub(crate) fn check_follows(&self, expected: Offset) -> Result<(), DamageAt> {
-        let (position, found) = (self.position, self.header.base_offset());
-        let damage = Damage::OffsetFalls { expected, found };
+        let found = self.header.base_offset();
         match found < expected {
-            true => Err(DamageAt { position, damage }),
+            true => Err(Damage::OffsetFalls { expected, found }.at(self.position)),
             false => Ok(()),
         }
     }
 
     /// Fails if the batch ends after the offsets of its segment.
     pub(crate) fn check_within(&self, segment: &Range<Offset>) -> Result<(), DamageAt> {
-        let (position, base, found) = (self.position, segment.start, self.header.last_offset());
-        let damage = Damage::OffsetRange { base, found };
+        let (base, found) = (segment.start, self.header.last_offset());
         match found >= segment.end {
-            true => Err(DamageAt { position, damage }),
+            true => Err(Damage::OffsetRange { base, found }.at(self.position)),
             false => Ok(()),
         }
     }
@@ -280,7 +302,6 @@ impl ScanError {
 mod tests {
     use super::*;
     use crate::batch::BatchBuilder;
-    use types::Timestamp;
 
     #[test]
     fn the_walk_finds_batches_larger_and_smaller_than_the_window() {

@@ -52,19 +52,14 @@ struct Bound {
 
 impl ReadMemos {
     fn take(&mut self, from: Offset) -> Option<BatchLocation> {
-        self.ends
-            .iter_mut()
-            .find(|memo| memo.is_some_and(|memo| memo.offset == from))
-            .and_then(Option::take)
-            .map(|memo| memo.location)
+        let is_wanted = |memo: &mut Memo| memo.offset == from;
+        let memo = self.ends.iter_mut().find_map(|memo| memo.take_if(is_wanted))?;
+        Some(memo.location)
     }
 
     fn put(&mut self, offset: Offset, location: BatchLocation) {
-        let memo = Some(Memo { offset, location });
         let free = self.ends.iter().position(Option::is_none).unwrap_or(self.next);
-        if let Some(slot) = self.ends.get_mut(free) {
-            *slot = memo;
-        }
+        self.ends[free] = Some(Memo { offset, location });
         self.next = (free + 1) % MEMOS_MAX;
     }
 }
@@ -271,12 +266,7 @@ impl FileRead<'_> {
         if from >= found || self.no_gaps_from.is_none_or(|first| found < first) {
             return Ok(());
         }
-        Err(DamageAt {
-            position: self.segments.readable_bytes(base_offset),
-            damage: Damage::Gap {
-                expected: from,
-                found,
-            },
-        })
+        let (expected, position) = (from, self.segments.readable_bytes(base_offset));
+        Err(Damage::Gap { expected, found }.at(position))
     }
 }

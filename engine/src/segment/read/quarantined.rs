@@ -1,8 +1,6 @@
 //! Reads a segment that has bad ranges. It reads only the good stretches, so that a walk from header to header never
 //! crosses damage. Slower than reading an intact segment, and rarely needed.
 
-use reactor::disk;
-
 use super::FileRead;
 use super::slice_check::FileSlice;
 use crate::cache::{ReadSlice, Span};
@@ -48,29 +46,17 @@ impl FileRead<'_> {
             }
         }
         let size_bytes = self.segments.get(base_offset)?.size_bytes;
-        Some(
-            match self
-                .segments
-                .quarantines()
-                .get(&base_offset)?
-                .stretch(from, size_bytes)
-            {
-                Ok(stretch) => match self.read_stretch(base_offset, stretch, &Span { from, ..span }) {
-                    Ok(Some(slice)) => BesideDamage::Slice(slice),
-                    Ok(None) => BesideDamage::ContinuesAt(self.segments.end_of(base_offset)),
-                    Err(error) => BesideDamage::Failed(from, error),
-                },
-                Err(BadRange {
-                    position,
-                    end,
-                    next_offset,
-                    ..
-                }) => {
-                    let damage = Damage::Quarantined { end, next_offset };
-                    BesideDamage::Quarantined(from, DamageAt { position, damage })
-                }
+        let quarantine = self.segments.quarantines().get(&base_offset)?;
+        Some(match quarantine.stretch(from, size_bytes) {
+            Ok(stretch) => match self.read_stretch(base_offset, stretch, &Span { from, ..span }) {
+                Ok(Some(slice)) => BesideDamage::Slice(slice),
+                Ok(None) => BesideDamage::ContinuesAt(self.segments.end_of(base_offset)),
+                Err(error) => BesideDamage::Failed(from, error),
             },
-        )
+            Err(range @ BadRange { end, next_offset, .. }) => {
+                BesideDamage::Quarantined(from, Damage::Quarantined { end, next_offset }.at(range.position))
+            }
+        })
     }
 
     fn read_stretch(
@@ -86,9 +72,7 @@ impl FileRead<'_> {
         };
         // The index is not rebuilt here, because that would read through the damage. If it does not help, the search
         // begins at the start of the stretch.
-        let entry = disk::read(&segment.path(FileKind::OffsetIndex))
-            .ok()
-            .and_then(|bytes| OffsetIndex::parse(&bytes, segment.size_bytes).ok())
+        let entry = OffsetIndex::read(&segment.path(FileKind::OffsetIndex), segment.size_bytes)
             .and_then(|index| index.floor(relative(base_offset, from)?))
             .filter(|entry| (stretch.start..stretch.end).contains(&entry.position.into()));
         let file = segment.file()?;
@@ -96,7 +80,7 @@ impl FileRead<'_> {
         let mut start = stretch.start;
         if let Some(entry) = entry
             && let Ok(Some(batch)) = window.header(entry.position.into())
-            && relative(base_offset, batch.header.last_offset()) == Some(entry.relative_offset)
+            && batch.has_entry(base_offset, entry)
         {
             start = batch.position;
         }

@@ -49,16 +49,13 @@ impl ByteSource for Within<'_> {
     fn read_at(&self, buf: &mut [u8], position: u64) -> io::Result<usize> {
         match self.read_from {
             ReadFrom::Disk => self.file.read_at(buf, position),
-            ReadFrom::Memory => match self.file.read_resident_at(buf, position) {
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => Err(io::Error::new(
-                    io::ErrorKind::WouldBlock,
-                    Absent {
-                        file: self.file.clone(),
-                        position,
-                    },
-                )),
-                other => other,
-            },
+            ReadFrom::Memory => self.file.read_resident_at(buf, position).map_err(|error| {
+                if error.kind() != io::ErrorKind::WouldBlock {
+                    return error;
+                }
+                let file = self.file.clone();
+                io::Error::new(io::ErrorKind::WouldBlock, Absent { file, position })
+            }),
         }
     }
 }
@@ -67,15 +64,9 @@ impl Within<'_> {
     /// # Errors
     /// `UnexpectedEof` if the file ends before `buf` is full.
     pub(crate) fn read_exact_at(&self, buf: &mut [u8], position: u64) -> io::Result<()> {
-        let mut filled = 0;
-        while let Some(rest) = buf.get_mut(filled..).filter(|rest| !rest.is_empty()) {
-            match self.read_at(rest, position + filled as u64) {
-                Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
-                Ok(count) => filled += count,
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(error),
-            }
+        match self.read_at_least(buf, position, buf.len())? < buf.len() {
+            true => Err(io::ErrorKind::UnexpectedEof.into()),
+            false => Ok(()),
         }
-        Ok(())
     }
 }

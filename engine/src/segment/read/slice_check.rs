@@ -13,7 +13,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use reactor::{File, Inspect, Inspector, SendChunk};
 
 use crate::batch::{BatchHeader, HEADER_BYTES};
-use crate::format::{BatchAt, DamageAt, SCAN_BYTES, ScanError, Window, walkable_size};
+use crate::format::{BatchAt, DamageAt, SCAN_BYTES, ScanError, Window};
 use crate::planted::{self, Bug};
 use types::Offset;
 
@@ -89,12 +89,7 @@ impl SliceCheck {
 
     fn pass_header(&mut self, header: BatchHeader) -> Result<(), DamageAt> {
         let Range { start: position, end } = self.slice.positions;
-        let size_bytes = walkable_size(&header, end - position);
-        self.pass(&BatchAt {
-            position,
-            size_bytes: size_bytes.map_err(|damage| DamageAt { position, damage })?,
-            header,
-        })
+        self.pass(&BatchAt::new(header, position, end - position)?)
     }
 
     /// Checks the next batch, and moves behind it.

@@ -6,7 +6,7 @@
 use super::read_from::ReadFrom;
 use crate::batch::{Batch, BatchHeader, MAX_DECOMPRESSED_BYTES, Record};
 use crate::format::{
-    BatchAt, FileKind, LargestTimestamp, SCAN_BYTES, ScanError, TimeEntry, Window, damaged, time_index,
+    FileKind, LargestTimestamp, SCAN_BYTES, ScanError, TimeEntry, Window, damaged, time_index,
 };
 use crate::segment::file::read_batch;
 use crate::segment::list::{LocalSegment, Segments};
@@ -35,15 +35,11 @@ impl TimeLookup<'_> {
         timestamp: Timestamp,
     ) -> Result<Option<TimestampOffset>, ScanError> {
         for LocalSegment { base_offset, .. } in self.segments.list() {
-            let Some(largest) = self.segments.largest_of(base_offset)? else {
-                continue;
-            };
-            if largest.timestamp < timestamp {
-                continue;
-            }
-            let found = self.find_timestamp_in(base_offset, timestamp)?;
-            if found.is_some() {
-                return Ok(found);
+            if let Some(largest) = self.segments.largest_of(base_offset)?
+                && largest.timestamp >= timestamp
+                && let Some(found) = self.find_timestamp_in(base_offset, timestamp)?
+            {
+                return Ok(Some(found));
             }
         }
         Ok(None)
@@ -59,9 +55,8 @@ impl TimeLookup<'_> {
         let from = base_offset
             .saturating_add(entry.unwrap_or(0).into())
             .max(log_start);
-        let wanted = |batch: &BatchAt| {
-            batch.header.max_timestamp() >= timestamp && batch.header.last_offset() >= log_start
-        };
+        let wanted =
+            |batch: &BatchHeader| batch.max_timestamp() >= timestamp && batch.last_offset() >= log_start;
         self.find_record(base_offset, from, wanted, |record| {
             record.timestamp >= timestamp && record.offset >= log_start
         })
@@ -81,12 +76,10 @@ impl TimeLookup<'_> {
         let Some((base_offset, LargestTimestamp { timestamp, offset })) = greatest else {
             return Ok(None);
         };
-        self.find_record(
-            base_offset,
-            offset,
-            |batch| batch.header.max_timestamp() == timestamp,
-            |record| record.timestamp == timestamp,
-        )
+        let wanted = |batch: &BatchHeader| batch.max_timestamp() == timestamp;
+        self.find_record(base_offset, offset, wanted, |record| {
+            record.timestamp == timestamp
+        })
     }
 
     /// Relative offset up to which every record of the segment is earlier than `timestamp`.
@@ -105,14 +98,10 @@ impl TimeLookup<'_> {
             return Ok(index.times.floor(before).map(|entry| entry.relative_offset));
         }
         let entry = time_index::load(&segment.path(FileKind::TimeIndex)).map(|times| times.floor(before));
-        let is_confirmed = match entry {
-            Ok(Some(entry)) => segment.confirms_time(interval_bytes, entry)?,
-            Ok(None) => true,
-            Err(_) => false,
-        };
         let entry = match entry {
-            Ok(entry) if is_confirmed => entry,
-            _ => segment.rebuild(interval_bytes)?.times.floor(before),
+            Ok(Some(entry)) if segment.confirms_time(interval_bytes, entry)? => Some(entry),
+            Ok(None) => None,
+            Ok(Some(_)) | Err(_) => segment.rebuild(interval_bytes)?.times.floor(before),
         };
         Ok(entry.map(|entry| entry.relative_offset))
     }
@@ -122,7 +111,7 @@ impl TimeLookup<'_> {
         &mut self,
         base_offset: Offset,
         from: Offset,
-        wanted_batch: impl Fn(&BatchAt) -> bool,
+        wanted_batch: impl Fn(&BatchHeader) -> bool,
         wanted_record: impl Fn(&Record<'_>) -> bool,
     ) -> Result<Option<TimestampOffset>, ScanError> {
         let quarantine = self.segments.quarantines().get(&base_offset).cloned();
@@ -146,7 +135,7 @@ impl TimeLookup<'_> {
         for stretch in stretches {
             let mut window = Window::new(&file, stretch.end, SCAN_BYTES);
             let mut position = stretch.start;
-            while let Some(found) = window.find(position, &wanted_batch)? {
+            while let Some(found) = window.find(position, |batch| wanted_batch(&batch.header))? {
                 let bytes = read_batch(&file, &found)?;
                 let record = find_in_batch(&bytes, &wanted_record)
                     .inspect_err(|_| self.damaged = Some(base_offset))?;
@@ -163,26 +152,18 @@ impl TimeLookup<'_> {
     fn find_unwritten(
         &self,
         base_offset: Offset,
-        wanted_batch: impl Fn(&BatchAt) -> bool,
+        wanted_batch: impl Fn(&BatchHeader) -> bool,
         wanted_record: impl Fn(&Record<'_>) -> bool,
     ) -> Result<Option<TimestampOffset>, ScanError> {
         if base_offset != self.segments.active.base_offset {
             return Ok(None);
         }
-        let mut position = self.segments.active.tail.written();
         for (_, _, bytes) in self.segments.active.tail.unwritten_batches() {
-            let size_bytes = bytes.len() as u64;
-            let found = BatchHeader::peek(bytes).map(|header| BatchAt {
-                position,
-                size_bytes,
-                header: *header,
-            });
-            if found.is_some_and(|found| wanted_batch(&found))
+            if BatchHeader::peek(bytes).is_some_and(&wanted_batch)
                 && let Some(record) = find_in_batch(bytes, &wanted_record)?
             {
                 return Ok(Some(record));
             }
-            position += size_bytes;
         }
         Ok(None)
     }
@@ -201,15 +182,9 @@ impl TimeLookup<'_> {
             return Ok(None);
         };
         let end = self.segments.active.tail.written();
-        let mut is_confirmed = false;
-        self.segments
-            .active
-            .segment
-            .find_from(place.position, end, ReadFrom::Disk, |batch| {
-                is_confirmed =
-                    batch.header.base_offset() <= offset && batch.header.max_timestamp() == entry.timestamp;
-                true
-            })?;
+        let active = &mut self.segments.active.segment;
+        let batch = active.find_from(place.position, end, ReadFrom::Disk, |_| true)?;
+        let is_confirmed = batch.is_some_and(|batch| batch.has_time(offset, entry.timestamp));
         Ok(is_confirmed.then_some(entry.relative_offset))
     }
 }
