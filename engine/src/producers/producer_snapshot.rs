@@ -65,10 +65,8 @@ pub fn encode(states: &ProducerStates, expiration_ms: i64) -> Vec<u8> {
         }
         put_entry(&mut bytes, id, entry, entry.last_batch(), timestamp);
     }
-    let crc = crc32c(bytes.get(CRC_START..).unwrap_or_default());
-    if let Some(field) = bytes.get_mut(2..CRC_START) {
-        field.copy_from_slice(&crc.to_be_bytes());
-    }
+    let crc = crc32c(&bytes[CRC_START..]);
+    bytes[2..CRC_START].copy_from_slice(&crc.to_be_bytes());
     bytes
 }
 
@@ -99,12 +97,10 @@ fn put_entry(
 
 /// The entries in the order of the file, each with at most one batch. [`ProducerStates::from_entries`] joins them.
 pub fn parse(bytes: &[u8]) -> Result<Vec<(ProducerId, ProducerEntry)>, SnapshotError> {
-    let mut fields = bytes;
-    if fields.len() < HEADER_BYTES {
-        return Err(SnapshotError::Length {
-            expected: HEADER_BYTES,
-            found: bytes.len(),
-        });
+    let (mut fields, found) = (bytes, bytes.len());
+    let wrong_length = |expected| SnapshotError::Length { expected, found };
+    if found < HEADER_BYTES {
+        return Err(wrong_length(HEADER_BYTES));
     }
     let version = fields.get_i16();
     if version != VERSION {
@@ -115,15 +111,10 @@ pub fn parse(bytes: &[u8]) -> Result<Vec<(ProducerId, ProducerEntry)>, SnapshotE
     if stored != computed {
         return Err(SnapshotError::Crc { stored, computed });
     }
-    let count = fields.get_i32();
-    let expected = usize::try_from(count)
-        .unwrap_or(usize::MAX)
-        .saturating_mul(ENTRY_BYTES);
-    if fields.len() != expected {
-        return Err(SnapshotError::Length {
-            expected: expected.saturating_add(HEADER_BYTES),
-            found: bytes.len(),
-        });
+    let count = usize::try_from(fields.get_i32()).unwrap_or(usize::MAX);
+    let expected = count.saturating_mul(ENTRY_BYTES).saturating_add(HEADER_BYTES);
+    if found != expected {
+        return Err(wrong_length(expected));
     }
     let mut entries = Vec::with_capacity(fields.len() / ENTRY_BYTES);
     while fields.has_remaining() {

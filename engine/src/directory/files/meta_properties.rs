@@ -61,17 +61,10 @@ impl MetaProperties {
         }
         let cluster_id = property("cluster.id").ok_or(MetaPropertiesError::Missing("cluster.id"))?;
         let node_id = property("node.id").ok_or(MetaPropertiesError::Missing("node.id"))?;
-        let node_id = node_id.parse().map_err(|_| MetaPropertiesError::Value {
-            name: "node.id",
-            value: node_id,
-        })?;
-        let directory_id = match property("directory.id") {
-            Some(value) => Some(from_base64(&value).ok_or(MetaPropertiesError::Value {
-                name: "directory.id",
-                value,
-            })?),
-            None => None,
-        };
+        let invalid = |name, value| MetaPropertiesError::Value { name, value };
+        let node_id = node_id.parse().map_err(|_| invalid("node.id", node_id))?;
+        let parse_id = |value: String| from_base64(&value).ok_or(invalid("directory.id", value));
+        let directory_id = property("directory.id").map(parse_id).transpose()?;
         Ok(MetaProperties {
             cluster_id,
             node_id,

@@ -47,12 +47,8 @@ impl ReusedLength {
     }
 
     fn encode_once(&self) -> Vec<u8> {
-        let fields = [
-            self.base_offset.0.to_le_bytes(),
-            self.life.to_le_bytes(),
-            self.bytes.to_le_bytes(),
-        ]
-        .concat();
+        let fields = [self.base_offset.0 as u64, self.life, self.bytes];
+        let fields = fields.map(u64::to_le_bytes).concat();
         [&MAGIC[..], &crc32c(&fields).to_le_bytes(), &fields].concat()
     }
 

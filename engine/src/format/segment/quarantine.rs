@@ -16,6 +16,7 @@
 //! The file is written whole and atomically. An unreadable file does not stop the log: the scrubber finds the ranges
 //! again.
 
+use bytes::{Buf, BufMut};
 use thiserror::Error;
 
 use crate::batch::crc::crc32c;
@@ -145,65 +146,55 @@ impl Quarantine {
     pub(crate) fn stretches(&self, size_bytes: u64) -> Vec<std::ops::Range<u64>> {
         let starts = std::iter::once(0).chain(self.ranges.iter().map(|range| range.end));
         let ends = self.ranges.iter().map(|range| range.position).chain([size_bytes]);
-        starts
-            .zip(ends)
-            .map(|(start, end)| start..end)
-            .filter(|stretch| !stretch.is_empty())
-            .collect()
+        let stretches = starts.zip(ends).map(|(start, end)| start..end);
+        stretches.filter(|stretch| !stretch.is_empty()).collect()
     }
 
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(Self::HEADER_BYTES + self.ranges.len() * Self::RANGE_BYTES);
-        bytes.extend_from_slice(MAGIC);
-        bytes.extend_from_slice(&[0; 4]);
-        bytes.extend_from_slice(&VERSION.to_le_bytes());
-        bytes.extend_from_slice(&(self.ranges.len() as u32).to_le_bytes()); // at most RANGES_MAX
-        bytes.extend_from_slice(&[0; 4]);
+        bytes.put_slice(MAGIC);
+        bytes.put_u32_le(0);
+        bytes.put_u32_le(VERSION);
+        bytes.put_u32_le(self.ranges.len() as u32); // at most RANGES_MAX
+        bytes.put_u32_le(0);
         for range in &self.ranges {
-            bytes.extend_from_slice(&range.position.to_le_bytes());
-            bytes.extend_from_slice(&range.end.to_le_bytes());
-            bytes.extend_from_slice(&range.first_offset.0.to_le_bytes());
-            bytes.extend_from_slice(&range.next_offset.0.to_le_bytes());
+            bytes.put_u64_le(range.position);
+            bytes.put_u64_le(range.end);
+            bytes.put_i64_le(range.first_offset.0);
+            bytes.put_i64_le(range.next_offset.0);
         }
-        let crc = crc32c(bytes.get(CRC_START..).unwrap_or_default());
-        if let Some(field) = bytes.get_mut(MAGIC.len()..CRC_START) {
-            field.copy_from_slice(&crc.to_le_bytes());
-        }
+        let crc = crc32c(&bytes[CRC_START..]);
+        bytes[MAGIC.len()..CRC_START].copy_from_slice(&crc.to_le_bytes());
         bytes
     }
 
     pub fn parse(bytes: &[u8]) -> Result<Quarantine, QuarantineError> {
         let found = bytes.len();
-        let Some((header, ranges)) = bytes.split_at_checked(Self::HEADER_BYTES) else {
-            return Err(QuarantineError::Length {
-                expected: Self::HEADER_BYTES,
-                found,
-            });
+        let Some((header, mut ranges)) = bytes.split_at_checked(Self::HEADER_BYTES) else {
+            let expected = Self::HEADER_BYTES;
+            return Err(QuarantineError::Length { expected, found });
         };
-        if !header.starts_with(MAGIC) {
-            return Err(QuarantineError::Magic);
-        }
-        let stored = u32_at(header, MAGIC.len());
-        let computed = crc32c(bytes.get(CRC_START..).unwrap_or_default());
+        let mut fields = header.strip_prefix(MAGIC).ok_or(QuarantineError::Magic)?;
+        let (stored, computed) = (fields.get_u32_le(), crc32c(&bytes[CRC_START..]));
         if stored != computed {
             return Err(QuarantineError::Crc { stored, computed });
         }
-        let version = u32_at(header, CRC_START);
+        let version = fields.get_u32_le();
         if version != VERSION {
             return Err(QuarantineError::Version(version));
         }
-        let count = u32_at(header, 16) as usize;
+        let count = fields.get_u32_le() as usize;
         let expected = Self::HEADER_BYTES.saturating_add(count.saturating_mul(Self::RANGE_BYTES));
         if count == 0 || count > RANGES_MAX || expected != found {
             return Err(QuarantineError::Length { expected, found });
         }
         let mut quarantine = Quarantine::default();
-        for (index, bytes) in ranges.chunks_exact(Self::RANGE_BYTES).enumerate() {
+        for index in 0..count {
             let range = BadRange {
-                position: u64_at(bytes, 0),
-                end: u64_at(bytes, 8),
-                first_offset: Offset(u64_at(bytes, 16) as i64),
-                next_offset: Offset(u64_at(bytes, 24) as i64),
+                position: ranges.get_u64_le(),
+                end: ranges.get_u64_le(),
+                first_offset: Offset(ranges.get_i64_le()),
+                next_offset: Offset(ranges.get_i64_le()),
             };
             let is_whole = range.position < range.end
                 && range.first_offset.0 >= 0
@@ -219,20 +210,6 @@ impl Quarantine {
         }
         Ok(quarantine)
     }
-}
-
-fn u32_at(bytes: &[u8], at: usize) -> u32 {
-    bytes
-        .get(at..)
-        .and_then(|bytes| bytes.first_chunk())
-        .map_or(0, |bytes| u32::from_le_bytes(*bytes))
-}
-
-fn u64_at(bytes: &[u8], at: usize) -> u64 {
-    bytes
-        .get(at..)
-        .and_then(|bytes| bytes.first_chunk())
-        .map_or(0, |bytes| u64::from_le_bytes(*bytes))
 }
 
 #[cfg(test)]
@@ -283,11 +260,7 @@ mod tests {
     #[test]
     fn offsets_fall_into_stretches_or_ranges() {
         let quarantine = two();
-        let start = |offset| {
-            quarantine
-                .stretch(Offset(offset), 500)
-                .map(|stretch| stretch.start)
-        };
+        let start = |offset| quarantine.stretch(Offset(offset), 500).map(|good| good.start);
         assert_eq!(start(9), Ok(0));
         assert_eq!(start(10).unwrap_err().end, 200);
         assert_eq!(start(11).unwrap_err().end, 200);
@@ -302,12 +275,8 @@ mod tests {
         quarantine.push(range(400, 450, 21, 30));
         assert_eq!(quarantine.ranges().last(), Some(&range(300, 450, 20, 30)));
         for at in 0..2000 {
-            quarantine.push(range(
-                1000 + at * 10,
-                1001 + at * 10,
-                40 + at as i64,
-                41 + at as i64,
-            ));
+            let (position, offset) = (1000 + at * 10, 40 + at as i64);
+            quarantine.push(range(position, position + 1, offset, offset + 1));
         }
         assert_eq!(quarantine.ranges().len(), RANGES_MAX);
         assert_eq!(quarantine.ranges().last().map(|range| range.end), Some(20_991));

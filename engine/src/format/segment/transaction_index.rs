@@ -19,6 +19,7 @@
 use std::io;
 use std::path::Path;
 
+use bytes::{Buf, BufMut};
 use thiserror::Error;
 
 use crate::batch::{Batch, ControlRecordType, EndTransactionMarker};
@@ -50,17 +51,12 @@ impl AbortedTransaction {
 
     pub(crate) fn encode(&self) -> [u8; ENTRY_BYTES] {
         let mut entry = [0; ENTRY_BYTES];
-        let fields = [
-            self.producer_id.0,
-            self.first_offset.0,
-            self.last_offset.0,
-            self.last_stable_offset.0,
-        ];
-        let (version, rest) = entry.split_at_mut(2);
-        version.copy_from_slice(&VERSION.to_be_bytes());
-        for (to, field) in rest.chunks_exact_mut(8).zip(fields) {
-            to.copy_from_slice(&field.to_be_bytes());
-        }
+        let mut fields = &mut entry[..];
+        fields.put_i16(VERSION);
+        fields.put_i64(self.producer_id.0);
+        fields.put_i64(self.first_offset.0);
+        fields.put_i64(self.last_offset.0);
+        fields.put_i64(self.last_stable_offset.0);
         entry
     }
 }
@@ -111,31 +107,21 @@ pub(crate) fn parse_into(
     entries: &mut Vec<AbortedTransaction>,
     bytes: &[u8],
 ) -> Result<(), TransactionIndexError> {
-    for (index, entry) in bytes.chunks_exact(ENTRY_BYTES).enumerate() {
-        let (version, fields) = entry.split_at(2);
-        let found = version
-            .first_chunk()
-            .map_or(-1, |bytes| i16::from_be_bytes(*bytes));
+    for (index, mut fields) in bytes.chunks_exact(ENTRY_BYTES).enumerate() {
+        let found = fields.get_i16();
         if found != VERSION {
             return Err(TransactionIndexError::Version { index, found });
         }
-        let mut fields = fields
-            .chunks_exact(8)
-            .map(|field| field.first_chunk().map_or(-1, |bytes| i64::from_be_bytes(*bytes)));
-        let mut next = || fields.next().unwrap_or(-1);
         let entry = AbortedTransaction {
-            producer_id: ProducerId(next()),
-            first_offset: Offset(next()),
-            last_offset: Offset(next()),
-            last_stable_offset: Offset(next()),
+            producer_id: ProducerId(fields.get_i64()),
+            first_offset: Offset(fields.get_i64()),
+            last_offset: Offset(fields.get_i64()),
+            last_stable_offset: Offset(fields.get_i64()),
         };
         // a marker has an offset of its own, so zeros are no entry
-        if entry.first_offset.0 < 0 || entry.last_offset <= entry.first_offset {
-            return Err(TransactionIndexError::Range {
-                index,
-                first: entry.first_offset,
-                last: entry.last_offset,
-            });
+        let (first, last) = (entry.first_offset, entry.last_offset);
+        if first.0 < 0 || last <= first {
+            return Err(TransactionIndexError::Range { index, first, last });
         }
         if let Some(last) = entries.last()
             && entry.last_offset <= last.last_offset
@@ -189,9 +175,7 @@ pub(crate) fn is_abort(control: &[u8]) -> bool {
 pub(crate) fn coordinator_epoch(batch: &Batch<'_>) -> Option<i32> {
     let records = batch.records(MARKER_BYTES_MAX).ok()?;
     let record = records.iter().next()?.ok()?;
-    EndTransactionMarker::parse(record.value?)
-        .ok()
-        .map(|marker| marker.coordinator_epoch)
+    Some(EndTransactionMarker::parse(record.value?).ok()?.coordinator_epoch)
 }
 
 #[cfg(test)]
