@@ -16,7 +16,7 @@ use super::dir_name::DirName;
 use super::log_directory::LogDirectory;
 use super::partition_dir;
 use crate::cache::RecordCache;
-use crate::journal::{self, Journal, JournalConfig, JournalError, JournalMetrics};
+use crate::journal::{Journal, JournalConfig, JournalError, JournalMetrics, files};
 use crate::log::{Log, LogConfig};
 use crate::recovery::{OpenState, RecoveryReport};
 use crate::segment::{OpenError, is_disk_failure};
@@ -131,10 +131,10 @@ impl ShardLogs {
     pub async fn erase_old_journals(&self) {
         let (path, config) = (self.directory.path().to_owned(), self.config.clone());
         let has_journal = reactor::background(move || {
-            if let Err(error) = journal::remove_surplus(&path, &config) {
+            if let Err(error) = files::remove_surplus(&path, &config) {
                 tracing::warn!(%error, "cannot remove journals that are no longer used");
             }
-            reactor::disk::exists(&journal::ring_dir(&path))
+            reactor::disk::exists(&files::ring_dir(&path))
         });
         if has_journal.await {
             self.open_journal().await;

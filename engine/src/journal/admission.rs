@@ -26,7 +26,7 @@ const LIGHT_BYTES: u64 = 16 << 10;
 /// receive buffer alive. So clients that reconnect while the disk hangs would hold many times the backlog's limit.
 const LIGHT_BYTES_PER_COMMIT: u64 = 256 << 10;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Admission {
     /// Bytes that are not durable, or admitted and about to be appended.
     backlog_bytes: u64,
@@ -76,17 +76,9 @@ pub(super) struct Ticket {
 impl Admission {
     pub(super) fn new(backlog_bytes_max: u64, shard_count: usize) -> Admission {
         Admission {
-            backlog_bytes: 0,
             base_bytes: SHARD_BASE_BYTES_MIN.max(BASE_BYTES / shard_count as u64),
             backlog_bytes_max: backlog_bytes_max.max(2 * BASE_BYTES),
-            recent_bytes: 0,
-            sampled: Instant::default(),
-            window_bytes: 0,
-            lanes: HashMap::new(),
-            turns: BinaryHeap::new(),
-            clock: 0,
-            waiter_count: 0,
-            light_bytes: 0,
+            ..Admission::default()
         }
     }
 

@@ -22,6 +22,7 @@ use crate::cache::RecordCache;
 use crate::journal::files::format::{EntryHeader, EntryKind, FRAME_HEADER_BYTES, entry_bytes, frame_bytes};
 use crate::journal::ring::outbox::Body;
 use crate::planted::{self, Bug};
+use types::{Offset, TopicIdPartition};
 
 /// Maximum bytes that the tail cache of one log keeps after they are written. The file serves older records just as
 /// well.
@@ -255,9 +256,8 @@ impl Journal {
     }
 
     /// Voids the journal's entries of a truncated log, whose segments must be synced. See [`EntryKind::Reset`].
-    pub(crate) async fn reset(&self, header: EntryHeader) -> Result<(), JournalFault> {
-        debug_assert_eq!(header.kind, EntryKind::Reset);
-        let sequence = self.push(&header, &[]);
+    pub(crate) async fn reset(&self, partition: TopicIdPartition, end: Offset) -> Result<(), JournalFault> {
+        let sequence = self.push(&EntryHeader::new(EntryKind::Reset, partition, end, 0), &[]);
         self.erase(sequence);
         self.durable(sequence).await
     }

@@ -49,11 +49,7 @@ pub use {
     ring::Ring,
 };
 #[cfg(not(feature = "internals"))]
-pub(crate) use {
-    files::{remove_surplus, ring_dir},
-    handle::Journal,
-    ring::Ring,
-};
+pub(crate) use {handle::Journal, ring::Ring};
 
 pub(crate) use checkpoint::rescue::Rescue;
 pub(crate) use error::JournalFault;

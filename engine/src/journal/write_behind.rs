@@ -17,10 +17,7 @@ const LOGS_PER_TURN: usize = 16;
 
 /// Runs until the shard leaves the journal, or the journal fails.
 pub(super) async fn run(member: Rc<Member>) {
-    loop {
-        if member.has_ended() {
-            return;
-        }
+    while !member.has_ended() {
         let count = member.unwritten_logs.borrow().len();
         if count == 0 {
             member.unwritten.notified().await;

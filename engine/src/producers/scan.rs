@@ -24,27 +24,13 @@ const MARKER_BATCH_BYTES_MAX: u64 = 4096;
 
 /// A view of a log's files, for a helper thread.
 pub(crate) struct ProducerScan {
-    dir: Arc<Path>,
-    segments: Vec<Found>,
-    quarantines: BTreeMap<Offset, Quarantine>,
-    now: Timestamp,
+    pub(crate) dir: Arc<Path>,
+    pub(crate) segments: Vec<Found>,
+    pub(crate) quarantines: BTreeMap<Offset, Quarantine>,
+    pub(crate) now: Timestamp,
 }
 
 impl ProducerScan {
-    pub(crate) fn new(
-        dir: Arc<Path>,
-        segments: Vec<Found>,
-        quarantines: BTreeMap<Offset, Quarantine>,
-        now: Timestamp,
-    ) -> ProducerScan {
-        ProducerScan {
-            dir,
-            segments,
-            quarantines,
-            now,
-        }
-    }
-
     /// A scan of the written batches in the segments that begin below `end`.
     pub(crate) fn of(segments: &Segments, end: Offset) -> ProducerScan {
         let below = segments
@@ -54,8 +40,12 @@ impl ProducerScan {
             base_offset,
             size_bytes: segments.readable_bytes(base_offset),
         });
-        let (quarantines, now) = (segments.quarantines().clone(), Timestamp(reactor::wall_ms()));
-        ProducerScan::new(segments.dir().clone(), found.collect(), quarantines, now)
+        ProducerScan {
+            dir: segments.dir().clone(),
+            segments: found.collect(),
+            quarantines: segments.quarantines().clone(),
+            now: Timestamp(reactor::wall_ms()),
+        }
     }
 
     pub(crate) fn segments(&self) -> &[Found] {
@@ -65,22 +55,25 @@ impl ProducerScan {
     /// The state at `end`, where a segment begins or ends. None of `snapshots` may lie after it. If the one at `end` is missing or damaged,
     /// an earlier one and the batch headers give the same state. Changes no file.
     pub(crate) fn states_at(&self, end: Offset, snapshots: &[Offset]) -> Result<ProducerStates, ScanError> {
-        let mut states = self.newest_states(
-            snapshots,
-            self.segments.first().map_or(end, |first| first.base_offset),
-        )?;
+        let start = self.segments.first().map_or(end, |first| first.base_offset);
+        let mut states = self.newest_states(snapshots, start)?;
         let from = states.end_offset();
         if from < end {
-            let after = self
-                .segments
-                .partition_point(|segment| segment.base_offset <= from);
-            let segments = self.segments.iter().skip(after.saturating_sub(1));
-            for segment in segments.take_while(|segment| segment.base_offset < end) {
+            for segment in self
+                .segments_from(from)
+                .take_while(|segment| segment.base_offset < end)
+            {
                 self.replay_segment(segment, from, &mut states, &mut Vec::new())?;
             }
         }
         states.advance_to(end);
         Ok(states)
+    }
+
+    /// The segment that has `offset`, or else the first one, and all later ones.
+    fn segments_from(&self, offset: Offset) -> impl Iterator<Item = &Found> {
+        let after = self.segments.partition_point(|one| one.base_offset <= offset);
+        self.segments.iter().skip(after.saturating_sub(1))
     }
 
     /// The state in the last valid one of `snapshots` from `start` on, or an empty state at `start`.
@@ -128,11 +121,7 @@ impl ProducerScan {
         transactions: &mut TransactionIndexes,
     ) -> Result<(), ScanError> {
         let from = states.end_offset();
-        let first = self
-            .segments
-            .partition_point(|segment| segment.base_offset <= from)
-            .saturating_sub(1);
-        for segment in self.segments.iter().skip(first) {
+        for segment in self.segments_from(from) {
             let base_offset = segment.base_offset;
             let mut aborted = Vec::new();
             if from < end_offset {
@@ -225,19 +214,16 @@ impl ProducerScan {
             return Ok((Marker::Unreadable, None));
         }
         let bytes = read_batch(file, batch)?;
-        if let Some(valid) = Batch::only(&bytes)
-            .ok()
-            .filter(|batch| batch.verify_crc().is_ok())
+        if let Ok(valid) = Batch::only(&bytes)
+            && valid.verify_crc().is_ok()
         {
             return Ok(content(&valid));
         }
         // One bit distinguishes a commit from an abort. The index was written when the marker was intact.
-        Ok(
-            match index_repair::has_marker(&self.dir, base_offset, batch.header.last_offset())? {
-                true => (Marker::Of(ControlRecordType::Abort), None),
-                false => (Marker::Unreadable, None),
-            },
-        )
+        match index_repair::has_marker(&self.dir, base_offset, batch.header.last_offset())? {
+            true => Ok((Marker::Of(ControlRecordType::Abort), None)),
+            false => Ok((Marker::Unreadable, None)),
+        }
     }
 
     /// Records a batch. Returns the transaction that it aborts, if any.

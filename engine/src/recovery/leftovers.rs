@@ -100,11 +100,7 @@ fn finish_swap(
     let mut ordered: Vec<FileName> = swap.to_vec();
     ordered.sort_by_key(|name| name.kind == FileKind::Log);
     for name in ordered {
-        let target = FileName {
-            suffix: Suffix::Live,
-            ..name
-        };
-        disk::rename(&name.in_dir(dir), &target.in_dir(dir))?;
+        disk::rename(&name.in_dir(dir), &name.kind.path(dir, name.base_offset))?;
     }
     Ok(())
 }

@@ -55,16 +55,16 @@ impl Recovery {
         };
         // After a clean stop there is nothing to read, and everything is synced.
         if !(start.clean && states.end_offset() >= end_offset) {
-            let (dir, segments) = (self.dir.as_path().into(), self.segments.clone());
-            let scan = ProducerScan::new(dir, segments, self.quarantines.clone(), self.rules.now);
+            let scan = ProducerScan {
+                dir: self.dir.as_path().into(),
+                segments: self.segments.clone(),
+                quarantines: self.quarantines.clone(),
+                now: self.rules.now,
+            };
             scan.replay(end_offset, &mut states, &mut self.transactions)?;
         }
-        self.transactions.retain(|base| {
-            let at = self
-                .segments
-                .binary_search_by_key(&base, |segment| segment.base_offset);
-            at.is_ok()
-        });
+        let find = |base| self.segments.binary_search_by_key(&base, |one| one.base_offset);
+        self.transactions.retain(|base| find(base).is_ok());
         states.advance_to(end_offset);
         states.expire(self.rules.earliest, self.rules.producer_id_expiration_ms);
         Ok((states, snapshots))

@@ -39,20 +39,14 @@ impl Recovery {
     /// recovery point is left to [`Self::check_segments`], which reads the previous one anyway.
     fn may_be_stray(&self, base_offset: Offset) -> bool {
         let recovery_point = self.start.recovery_point.unwrap_or(Offset::ZERO);
-        let is_last = self
-            .segments
-            .last()
-            .is_some_and(|last| last.base_offset == base_offset);
+        let is_last = self.segments.last().map(|last| last.base_offset) == Some(base_offset);
         self.synced != Some(base_offset)
             && (base_offset < recovery_point || base_offset > recovery_point && !is_last)
     }
 
     /// Whether the segment has a record at `offset` or after it.
     fn reaches(&self, segment: &Found, offset: Offset) -> Result<bool, OpenError> {
-        let Found {
-            base_offset,
-            size_bytes,
-        } = *segment;
+        let (base_offset, size_bytes) = (segment.base_offset, segment.size_bytes);
         let file = self.open_segment(base_offset, OpenMode::Read)?;
         let position = floor_position(&self.dir, base_offset, &file, size_bytes, offset);
         match Window::new(&file, size_bytes, SCAN_BYTES)

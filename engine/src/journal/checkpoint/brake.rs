@@ -58,11 +58,8 @@ struct Mark {
 impl Brake {
     pub(in crate::journal) fn note_write(&mut self, now: Instant, sequence: u64, bytes: u64) {
         let written_before = self.written_bytes;
-        if self
-            .marks
-            .back()
-            .is_none_or(|last| written_before - last.written_before >= MARK_BYTES)
-        {
+        let is_far = |last: &Mark| written_before - last.written_before >= MARK_BYTES;
+        if self.marks.back().is_none_or(is_far) {
             self.marks.push_back(Mark {
                 sequence,
                 at: now,

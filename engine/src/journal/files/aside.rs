@@ -47,10 +47,8 @@ pub(crate) fn dir_of(log_dir: &Path, key: TopicIdPartition) -> PathBuf {
 pub(crate) fn key_of(dir: &Path) -> Option<TopicIdPartition> {
     let name = dir.file_name()?.to_str()?.strip_prefix(DIR_PREFIX)?;
     let (topic_id, partition) = name.rsplit_once('-')?;
-    Some(TopicIdPartition::new(
-        Uuid::parse_str(topic_id).ok()?,
-        PartitionId(partition.parse().ok()?),
-    ))
+    let (topic_id, partition) = (Uuid::parse_str(topic_id).ok()?, partition.parse().ok()?);
+    Some(TopicIdPartition::new(topic_id, PartitionId(partition)))
 }
 
 /// Whether records of any partition are set aside. If so, the directory of the journals must stay.

@@ -10,8 +10,8 @@ use super::file_list::missing_files;
 use super::format::{
     BLOCK_BYTES, Entry, EntryKind, FormatError, FrameHeader, TRAILER_BYTES, entries, file_number,
 };
-use super::link::LINK_DIR;
-use super::scan::{FrameAt, FrameReader, ScanEnd, ScanError, next_frame_behind, read_frame};
+use super::link::{LINK_DIR, failed};
+use super::scan::{FrameAt, FrameReader, ScanEnd, ScanError, read_frame};
 use crate::format::Receipt;
 use crate::journal::error::JournalError;
 use crate::planted::{self, Bug};
@@ -70,12 +70,8 @@ impl Contents {
             ..Contents::default()
         };
         for path in journal_files(dir)? {
-            let failed = |operation| {
-                let path = path.clone();
-                move |source| JournalError::io(&path, operation, source)
-            };
-            let file = File::open(&path, OpenMode::Read).map_err(failed("open"))?;
-            let len = file.len().map_err(failed("measure"))?;
+            let file = File::open(&path, OpenMode::Read).map_err(failed(&path, "open"))?;
+            let len = file.len().map_err(failed(&path, "measure"))?;
             let source = Source { path, file, len };
             contents.collect(&source, receipts)?;
             contents.sources.push(source);
@@ -104,9 +100,7 @@ impl Contents {
         mut visit: impl FnMut(Found, &Entry<'_>) -> Result<(), JournalError>,
     ) -> Result<(), JournalError> {
         for found in &self.frames {
-            let (Some(source), frame) = (self.sources.get(found.file), found.frame) else {
-                continue;
-            };
+            let (source, frame) = (&self.sources[found.file], found.frame);
             let bytes = read_frame(&source.file, source.len, &source.path, frame).map_err(from_scan)?;
             for entry in entries(frame.header.payload(&bytes)) {
                 let entry = entry.map_err(|error| format_error(&source.path, frame.position, error))?;
@@ -123,15 +117,9 @@ impl Contents {
 
     /// Each file with the sequence of its newest frame to replay.
     pub(crate) fn into_files(self) -> Vec<(Option<u64>, PathBuf)> {
-        let mut files: Vec<_> = self
-            .sources
-            .into_iter()
-            .map(|source| (None, source.path))
-            .collect();
+        let mut files = Vec::from_iter(self.sources.into_iter().map(|source| (None, source.path)));
         for Found { file, frame } in self.frames {
-            if let Some((newest, _)) = files.get_mut(file) {
-                *newest = Some(frame.header.sequence);
-            }
+            files[file].0 = Some(frame.header.sequence);
         }
         files
     }
@@ -142,14 +130,10 @@ impl Contents {
             lost_count: self.incomplete_count,
             ..Gaps::default()
         };
-        let mut sequences = self
-            .frames
-            .iter()
-            .map(|found| found.frame.header.sequence)
-            .peekable();
+        let sequences = self.frames.iter().map(|found| found.frame.header.sequence);
         // An interrupted replay has invalidated the oldest files: each has got an id of its own.
         let mut expected = match self.journal_ids.len() > 1 {
-            true => sequences.peek().copied().unwrap_or(0),
+            true => sequences.clone().next().unwrap_or(0),
             false => self.replay_from.max(1),
         };
         for sequence in sequences {
@@ -188,8 +172,7 @@ impl Contents {
             Err(ScanError::Damaged { position, error, .. }) => return judge_header(source, position, error),
             Err(error) => return Err(from_scan(error)),
         };
-        let journal_id = reader.header().journal_id;
-        self.journal_ids.insert(journal_id);
+        self.journal_ids.insert(reader.header().journal_id);
         let mut greatest = 0;
         loop {
             while let Some((frame, payload)) = reader.next_frame().map_err(from_scan)? {
@@ -209,17 +192,8 @@ impl Contents {
                 Some(end) => end.position(),
             };
             // A whole frame behind a torn or unused part counts if its sequence is above all before it.
-            let next = next_frame_behind(
-                &source.file,
-                source.len,
-                &source.path,
-                journal_id,
-                position,
-                greatest,
-            );
-            match next.map_err(from_scan)? {
-                Some(position) => reader.resume_at(position),
-                None => return Ok(()),
+            if !reader.resume_behind(position, greatest).map_err(from_scan)? {
+                return Ok(());
             }
         }
     }
@@ -242,7 +216,7 @@ impl Contents {
 
 /// The directories in `ringlog-journal` that have journal files, sorted by name.
 pub(crate) fn list(root: &Path) -> Result<Vec<PathBuf>, JournalError> {
-    let entries = disk::read_dir(root).map_err(|source| JournalError::io(root, "list directory", source))?;
+    let entries = disk::read_dir(root).map_err(failed(root, "list directory"))?;
     let dirs = entries
         .into_iter()
         .filter(|entry| entry.is_dir && entry.name != LINK_DIR);
@@ -250,7 +224,7 @@ pub(crate) fn list(root: &Path) -> Result<Vec<PathBuf>, JournalError> {
 }
 
 pub(super) fn journal_files(dir: &Path) -> Result<Vec<PathBuf>, JournalError> {
-    let entries = disk::read_dir(dir).map_err(|source| JournalError::io(dir, "list directory", source))?;
+    let entries = disk::read_dir(dir).map_err(failed(dir, "list directory"))?;
     let files = entries
         .into_iter()
         .filter(|entry| file_number(&entry.name).is_some());

@@ -108,6 +108,31 @@ pub enum Part {
     Frame,
 }
 
+impl Part {
+    fn check_magic(self, found: &[u8], expected: &[u8]) -> Result<(), FormatError> {
+        if found != expected {
+            return Err(FormatError::Magic {
+                what: self,
+                expected: expected.to_vec(),
+                found: found.to_vec(),
+            });
+        }
+        Ok(())
+    }
+
+    fn check_crc(self, stored: u32, covered: &[u8]) -> Result<(), FormatError> {
+        let computed = crc32c(covered);
+        if stored != computed {
+            return Err(FormatError::Crc {
+                what: self,
+                stored,
+                computed,
+            });
+        }
+        Ok(())
+    }
+}
+
 impl fmt::Display for Part {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -226,21 +251,8 @@ impl RawFileHeader {
         let Ok((raw, _)) = RawFileHeader::ref_from_prefix(bytes) else {
             return Err(short(Part::FileHeader, FILE_CRC.end, bytes.len()));
         };
-        if raw.magic != FILE_MAGIC {
-            return Err(FormatError::Magic {
-                what: Part::FileHeader,
-                expected: FILE_MAGIC.to_vec(),
-                found: raw.magic.to_vec(),
-            });
-        }
-        let computed = crc32c(raw.as_bytes().get(FILE_CRC).unwrap_or_default());
-        if raw.crc.get() != computed {
-            return Err(FormatError::Crc {
-                what: Part::FileHeader,
-                stored: raw.crc.get(),
-                computed,
-            });
-        }
+        Part::FileHeader.check_magic(&raw.magic, &FILE_MAGIC)?;
+        Part::FileHeader.check_crc(raw.crc.get(), &raw.as_bytes()[FILE_CRC])?;
         match raw.version.get() {
             found if found == version => Ok(raw),
             found if found > version => Err(FormatError::NewerVersion { found }),
@@ -316,14 +328,7 @@ impl FrameHeader {
         let Some(covered) = frame.get(FRAME_CRC_START..header.written_bytes()) else {
             return Err(short(Part::Frame, header.written_bytes(), frame.len()));
         };
-        let computed = crc32c(covered);
-        if raw.crc.get() != computed {
-            return Err(FormatError::Crc {
-                what: Part::Frame,
-                stored: raw.crc.get(),
-                computed,
-            });
-        }
+        Part::Frame.check_crc(raw.crc.get(), covered)?;
         Ok(header)
     }
 
@@ -385,13 +390,7 @@ impl RawFrameHeader {
         let Ok((raw, _)) = RawFrameHeader::ref_from_prefix(bytes) else {
             return Err(short(Part::FrameHeader, FRAME_HEADER_BYTES, bytes.len()));
         };
-        if raw.magic != FRAME_MAGIC {
-            return Err(FormatError::Magic {
-                what: Part::FrameHeader,
-                expected: FRAME_MAGIC.to_vec(),
-                found: raw.magic.to_vec(),
-            });
-        }
+        Part::FrameHeader.check_magic(&raw.magic, &FRAME_MAGIC)?;
         Ok(raw)
     }
 
@@ -418,21 +417,17 @@ pub fn frame_bytes(payload_bytes: u64) -> u64 {
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub enum EntryKind {
     /// Appends the body.
-    Batch,
+    Batch = 1,
     /// Voids the partition's earlier entries, because the log was truncated. Synced segments have all
     /// remaining records, up to the offset.
-    Reset,
+    Reset = 2,
     /// Vouches for a direct write to a reused segment, up to the offset. See `segment::reuse`.
-    Receipt,
+    Receipt = 3,
 }
 
 impl EntryKind {
     pub fn id(self) -> u8 {
-        match self {
-            EntryKind::Batch => 1,
-            EntryKind::Reset => 2,
-            EntryKind::Receipt => 3,
-        }
+        self as u8
     }
 
     pub fn from_id(id: u8) -> Option<EntryKind> {
@@ -462,15 +457,25 @@ impl EntryHeader {
         Offset(self.offset.0.saturating_sub(i64::from(self.gap)))
     }
 
-    /// The header of a receipt for the records below `offset`.
-    pub(crate) fn receipt(partition: TopicIdPartition, offset: Offset) -> EntryHeader {
+    /// The header of an entry without a gap. A body is shorter than 2 GiB.
+    pub(crate) fn new(
+        kind: EntryKind,
+        partition: TopicIdPartition,
+        offset: Offset,
+        body_bytes: usize,
+    ) -> Self {
         EntryHeader {
-            kind: EntryKind::Receipt,
+            kind,
             partition,
             offset,
-            body_bytes: size_of::<Receipt>() as u32,
+            body_bytes: body_bytes as u32,
             gap: 0,
         }
+    }
+
+    /// The header of a receipt for the records below `offset`.
+    pub(crate) fn receipt(partition: TopicIdPartition, offset: Offset) -> EntryHeader {
+        EntryHeader::new(EntryKind::Receipt, partition, offset, size_of::<Receipt>())
     }
 }
 
@@ -518,34 +523,18 @@ pub fn write_entry_header(to: &mut [u8], header: &EntryHeader) {
     to[..ENTRY_HEADER_BYTES].copy_from_slice(raw.as_bytes());
 }
 
-/// The entries of a payload, in order. Ends after the first error.
-pub fn entries(payload: &[u8]) -> Entries<'_> {
-    Entries { payload, position: 0 }
-}
-
-/// Iterator of [`entries`]. Each step advances by at least one header, so it ends for every payload.
-#[derive(Clone, Debug)]
-pub struct Entries<'p> {
-    payload: &'p [u8],
-    position: usize,
-}
-
-impl<'p> Iterator for Entries<'p> {
-    type Item = Result<Entry<'p>, FormatError>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        let position = self.position;
-        let rest = self.payload.get(position..).unwrap_or_default();
-        if rest.is_empty() {
-            return None;
-        }
+/// The entries of a payload, in order. Ends after the first error. Each step advances by at least one header, so it ends for every payload.
+pub fn entries(payload: &[u8]) -> impl Iterator<Item = Result<Entry<'_>, FormatError>> {
+    let mut position = 0;
+    std::iter::from_fn(move || {
+        let rest = payload.get(position..).filter(|rest| !rest.is_empty())?;
         let entry = entry_at(rest, position);
-        self.position = match &entry {
+        position = match &entry {
             Ok(entry) => position + entry_bytes(entry.body.len()),
-            Err(_) => self.payload.len(),
+            Err(_) => payload.len(),
         };
         Some(entry)
-    }
+    })
 }
 
 fn entry_at(rest: &[u8], position: usize) -> Result<Entry<'_>, FormatError> {
@@ -570,11 +559,9 @@ fn entry_at(rest: &[u8], position: usize) -> Result<Entry<'_>, FormatError> {
         return Err(cut(end));
     };
     // A later version may give these bytes a meaning. Without it, the entry must not be read.
-    let zeros = raw.zeros.iter().chain(padding);
-    if zeros.into_iter().any(|byte| *byte != 0) {
-        return Err(FormatError::EntryPadding {
-            position: position as u64,
-        });
+    if raw.zeros.iter().chain(padding).any(|byte| *byte != 0) {
+        let position = position as u64;
+        return Err(FormatError::EntryPadding { position });
     }
     let header = EntryHeader {
         kind,
@@ -590,7 +577,7 @@ fn entry_at(rest: &[u8], position: usize) -> Result<Entry<'_>, FormatError> {
     })
 }
 
-fn short(what: Part, expected: usize, found: usize) -> FormatError {
+pub(super) fn short(what: Part, expected: usize, found: usize) -> FormatError {
     FormatError::Short {
         what,
         expected: expected as u64,

@@ -24,9 +24,11 @@ use uuid::Uuid;
 
 use super::config::JournalConfig;
 use super::error::JournalError;
+use crate::format::if_found;
 use crate::planted::{self, Bug};
 use contents::journal_files;
 use format::{BLOCK_BYTES, FileHeader, FrameHeader, file_name, file_number};
+use link::failed;
 use ring_file::RingFile;
 
 /// Directory of all journals, in each log directory.
@@ -49,23 +51,20 @@ pub fn ring_dir(log_dir: &Path) -> PathBuf {
 /// Removes the journals that an earlier run has left, and that `config` does not use, with the records in them. Call it after the
 /// replay. Blocking.
 pub fn remove_surplus(log_dir: &Path, config: &JournalConfig) -> Result<(), JournalError> {
-    let list = |dir: &Path| match disk::read_dir(dir) {
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Vec::new()),
-        listed => listed.map_err(|source| JournalError::io(dir, "list directory", source)),
-    };
-    for entry in list(&log_dir.join(JOURNAL_DIR))? {
+    let list = |dir: &Path| if_found(disk::read_dir(dir)).map_err(failed(dir, "list directory"));
+    for entry in list(&log_dir.join(JOURNAL_DIR))?.unwrap_or_default() {
         let dir = log_dir.join(JOURNAL_DIR).join(&entry.name);
         let is_used = dir == ring_dir(log_dir) && config.external_dir.is_none();
         if is_used || !entry.name.starts_with(SHARD_PREFIX) {
             continue;
         }
-        for file in list(&dir)? {
+        for file in list(&dir)?.unwrap_or_default() {
             let path = dir.join(&file.name);
             if file_number(&file.name).is_some() && first_sequence(&path)?.is_some() {
                 return Err(JournalError::NotReplayed { path });
             }
         }
-        disk::remove_dir_all(&dir).map_err(|source| JournalError::io(&dir, "remove", source))?;
+        disk::remove_dir_all(&dir).map_err(failed(&dir, "remove"))?;
     }
     Ok(())
 }
@@ -101,11 +100,10 @@ impl Files {
     /// Takes over the existing files, which must have been replayed. Creates the first file if there is none. Blocking.
     pub(super) fn open(layout: Layout, files_max: usize) -> Result<Files, JournalError> {
         let dir = &layout.dir;
-        let failed = |operation| move |source| JournalError::io(dir, operation, source);
-        disk::create_dir_all(dir).map_err(failed("create directory"))?;
+        disk::create_dir_all(dir).map_err(failed(dir, "create directory"))?;
         let mut free = VecDeque::new();
         let mut next_number = 0;
-        for entry in disk::read_dir(dir).map_err(failed("list directory"))? {
+        for entry in disk::read_dir(dir).map_err(failed(dir, "list directory"))? {
             let Some(number) = file_number(&entry.name) else {
                 continue;
             };
@@ -114,7 +112,7 @@ impl Files {
             if let Some(file) = layout.take_over(&path, number)? {
                 free.push_back(file);
             } else {
-                disk::remove_file(&path).map_err(|source| JournalError::io(&path, "remove", source))?;
+                disk::remove_file(&path).map_err(failed(&path, "remove"))?;
             }
         }
         let current = match free.pop_front() {
@@ -127,7 +125,7 @@ impl Files {
         // The parent of `external_dir` is not ours, and may be on a file system without fsync, as SquashFS.
         let is_in_log_dir = dir.ends_with(ring_dir(Path::new("")));
         for level in dir.ancestors().take(if is_in_log_dir { 3 } else { 2 }) {
-            disk::sync_dir(level).map_err(|source| JournalError::io(level, "sync directory", source))?;
+            disk::sync_dir(level).map_err(failed(level, "sync directory"))?;
         }
         if !free.is_empty() {
             file_list::write(dir, layout.journal_id);
@@ -183,11 +181,8 @@ impl Files {
 
     /// Frees the files whose frames are all below `replay_from`. Returns whether there were any.
     pub(super) fn release(&mut self, replay_from: u64) -> bool {
-        let count = self
-            .full
-            .iter()
-            .take_while(|full| full.is_below(replay_from))
-            .count();
+        let is_released = |full: &&RingFile| full.is_below(replay_from);
+        let count = self.full.iter().take_while(is_released).count();
         for mut file in self.full.drain(..count) {
             file.end_round();
             self.free.push_back(file);
@@ -206,10 +201,8 @@ impl Files {
     }
 
     pub(super) fn all(&mut self) -> impl Iterator<Item = &mut RingFile> {
-        self.full
-            .iter_mut()
-            .chain(&mut self.free)
-            .chain([&mut self.current])
+        let others = self.full.iter_mut().chain(&mut self.free);
+        others.chain([&mut self.current])
     }
 
     /// The file to which zeros are being written. There is at most one.
@@ -296,14 +289,13 @@ impl Layout {
     /// Gives an existing file the identity of this journal, which invalidates its frames. `None` if the file has
     /// another size.
     fn take_over(&self, path: &Path, number: u32) -> Result<Option<RingFile>, JournalError> {
-        let failed = |operation| move |source| JournalError::io(path, operation, source);
-        let file = DirectFile::open(path, OpenMode::ReadWrite).map_err(failed("open"))?;
-        if is_in_use(&file, path)? {
-            return Err(JournalError::NotReplayed {
-                path: path.to_owned(),
-            });
+        let file = DirectFile::open(path, OpenMode::ReadWrite).map_err(failed(path, "open"))?;
+        // A file with a frame of its own journal was neither replayed nor closed.
+        if own_first_frame(&file, path)?.is_some() {
+            let path = path.to_owned();
+            return Err(JournalError::NotReplayed { path });
         }
-        let bytes = file.len().map_err(failed("measure"))?;
+        let bytes = file.len().map_err(failed(path, "measure"))?;
         if bytes != self.file_bytes && bytes != self.first_file_bytes() {
             return Ok(None);
         }
@@ -363,7 +355,7 @@ impl Layout {
             true => Err(std::io::ErrorKind::StorageFull.into()),
             false => DirectFile::open(&path, OpenMode::CreateNew),
         };
-        created.map_err(|source| JournalError::io(&path, "create journal file", source))
+        created.map_err(failed(&path, "create journal file"))
     }
 
     /// Syncs the zeros of a new file, writes its header, and lists it. Removes the file after an error. Blocking.
@@ -387,23 +379,15 @@ impl Layout {
     }
 }
 
-/// Whether a file holds a frame of its own journal. Such a file was neither replayed nor closed.
-fn is_in_use(file: &DirectFile, path: &Path) -> Result<bool, JournalError> {
-    Ok(own_first_frame(file, path)?.is_some())
-}
-
 /// Sequence of the first frame of a file, if it has one.
 fn first_sequence(path: &Path) -> Result<Option<u64>, JournalError> {
-    let file =
-        DirectFile::open(path, OpenMode::Read).map_err(|source| JournalError::io(path, "open", source))?;
+    let file = DirectFile::open(path, OpenMode::Read).map_err(failed(path, "open"))?;
     Ok(own_first_frame(&file, path)?.map(|frame| frame.sequence))
 }
 
 fn own_first_frame(file: &DirectFile, path: &Path) -> Result<Option<FrameHeader>, JournalError> {
     let mut front = AlignedBuf::with_capacity(2 * BLOCK_BYTES);
-    let read = file
-        .read_blocking(&mut front, 0)
-        .map_err(|source| JournalError::io(path, "read", source))?;
+    let read = file.read_blocking(&mut front, 0).map_err(failed(path, "read"))?;
     let bytes = front.get(..read).unwrap_or_default();
     // This file was never completed, or is not a journal file. It holds no entries of ours.
     let Ok(header) = FileHeader::parse(bytes) else {
@@ -416,10 +400,9 @@ fn own_first_frame(file: &DirectFile, path: &Path) -> Result<Option<FrameHeader>
 /// Invalidates the frames of a file: its header gets a new journal id. Blocking. The header is on the disk when this
 /// returns.
 pub(crate) fn retire(path: &Path) -> Result<(), JournalError> {
-    let failed = |operation| move |source| JournalError::io(path, operation, source);
-    let file = DirectFile::open(path, OpenMode::ReadWrite).map_err(failed("open"))?;
+    let file = DirectFile::open(path, OpenMode::ReadWrite).map_err(failed(path, "open"))?;
     let mut front = AlignedBuf::with_capacity(BLOCK_BYTES);
-    let read = file.read_blocking(&mut front, 0).map_err(failed("read"))?;
+    let read = file.read_blocking(&mut front, 0).map_err(failed(path, "read"))?;
     let Ok(header) = FileHeader::parse(front.get(..read).unwrap_or_default()) else {
         return Ok(());
     };
@@ -447,10 +430,7 @@ pub(super) fn retire_all(dir: &Path) -> Result<(), JournalError> {
     for path in journal_files(dir)? {
         files.push((first_sequence(&path)?, path));
     }
-    for path in oldest_first(files) {
-        retire(&path)?;
-    }
-    Ok(())
+    oldest_first(files).iter().try_for_each(|path| retire(path))
 }
 
 /// Sorts files by a sequence from each; `None` for a file without frames. Their numbers give no order, because files

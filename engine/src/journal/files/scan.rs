@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use thiserror::Error;
 use uuid::Uuid;
 
-use super::format::{BLOCK_BYTES, FRAME_HEADER_BYTES, FileHeader, FormatError, FrameHeader, Part};
+use super::format::{BLOCK_BYTES, FileHeader, FormatError, FrameHeader, Part, short};
 use crate::format::{BULK_BYTES, ByteSource, SCAN_BYTES, Window};
 use crate::planted::{self, Bug};
 
@@ -112,6 +112,16 @@ pub enum ScanError {
     },
 }
 
+impl ScanError {
+    fn io(file: &Path, position: u64, source: io::Error) -> ScanError {
+        ScanError::Io {
+            file: file.to_owned(),
+            position,
+            source,
+        }
+    }
+}
+
 /// Reads header, frames and end of a file of `len` bytes.
 pub fn scan_file<S: ByteSource + ?Sized>(source: &S, len: u64, name: &Path) -> Result<Scan, ScanError> {
     let mut reader = FrameReader::open(source, len, name)?;
@@ -185,18 +195,28 @@ impl<'s, S: ByteSource + ?Sized> FrameReader<'s, S> {
         self.end = None;
     }
 
+    /// Continues at the next whole frame of this journal with a sequence above `above`, at or behind `position`. Concurrent
+    /// writes complete in any order, so a whole frame may follow a torn one. Returns whether there is one.
+    pub(super) fn resume_behind(&mut self, position: u64, above: u64) -> Result<bool, ScanError> {
+        let mut blocks = Blocks::new(self.blocks.source, self.blocks.len, &self.blocks.name, BULK_BYTES);
+        let found = blocks.next_frame(self.header.journal_id, position, above)?;
+        if let Some(frame) = &found {
+            self.resume_at(frame.position);
+        }
+        Ok(found.is_some())
+    }
+
     fn judge(&mut self, position: u64) -> Result<Result<FrameAt, ScanEnd>, ScanError> {
-        let announced = self.header.file_bytes;
-        let len = self.blocks.len;
+        let (announced, len) = (self.header.file_bytes, self.blocks.len);
+        let cut = ScanEnd::Cut {
+            position,
+            expected: announced,
+            found: len,
+        };
         if position >= len.min(announced) {
-            return Ok(Err(if len < announced {
-                ScanEnd::Cut {
-                    position,
-                    expected: announced,
-                    found: len,
-                }
-            } else {
-                ScanEnd::EndOfFile { position }
+            return Ok(Err(match len < announced {
+                true => cut,
+                false => ScanEnd::EndOfFile { position },
             }));
         }
         let block = self.blocks.block(position)?;
@@ -205,38 +225,27 @@ impl<'s, S: ByteSource + ?Sized> FrameReader<'s, S> {
         }
         let header = match self.blocks.frame_at(position)? {
             Ok(header) => header,
-            Err(FormatError::Short { .. }) if len < announced => {
-                return Ok(Err(ScanEnd::Cut {
-                    position,
-                    expected: announced,
-                    found: len,
-                }));
-            }
+            Err(FormatError::Short { .. }) if len < announced => return Ok(Err(cut)),
             Err(error) => return Ok(Err(ScanEnd::Torn { position, error })),
         };
         if header.journal_id != self.header.journal_id && !planted::is(Bug::JournalIdentityNotChecked) {
-            return Ok(Err(ScanEnd::Foreign {
+            let found = header.journal_id;
+            return Ok(Err(ScanEnd::Foreign { position, found }));
+        }
+        let (expected, found) = (self.expected.unwrap_or(header.sequence), header.sequence);
+        if found < expected {
+            return Ok(Err(ScanEnd::Stale {
                 position,
-                found: header.journal_id,
+                expected,
+                found,
             }));
         }
-        let found = header.sequence;
-        match self.expected {
-            Some(expected) if found < expected => {
-                return Ok(Err(ScanEnd::Stale {
-                    position,
-                    expected,
-                    found,
-                }));
-            }
-            Some(expected) if found > expected => {
-                return Ok(Err(ScanEnd::Ahead {
-                    position,
-                    expected,
-                    found,
-                }));
-            }
-            _ => {}
+        if found > expected {
+            return Ok(Err(ScanEnd::Ahead {
+                position,
+                expected,
+                found,
+            }));
         }
         header
             .check_entries(header.payload(&self.blocks.frame))
@@ -253,34 +262,14 @@ pub fn find_later_frame<S: ByteSource + ?Sized>(
     len: u64,
     name: &Path,
     journal_id: Uuid,
-    position: u64,
-    above: u64,
+    mut position: u64,
+    mut above: u64,
 ) -> Result<Option<FrameAt>, ScanError> {
-    let mut blocks = Blocks::new(source, len, name, BULK_BYTES);
-    let mut greatest: Option<FrameAt> = None;
-    let mut position = position;
-    loop {
-        let above = greatest.map_or(above, |frame| frame.header.sequence);
-        let Some(frame) = blocks.next_frame(journal_id, position, above)? else {
-            return Ok(greatest);
-        };
-        position = frame.end();
-        greatest = Some(frame);
+    let (mut blocks, mut greatest) = (Blocks::new(source, len, name, BULK_BYTES), None);
+    while let Some(frame) = blocks.next_frame(journal_id, position, above)? {
+        (position, above, greatest) = (frame.end(), frame.header.sequence, Some(frame));
     }
-}
-
-/// Position of the next whole frame of this journal with a sequence above `above`, at or behind `position`. Concurrent
-/// writes complete in any order, so a whole frame may follow a torn one.
-pub fn next_frame_behind<S: ByteSource + ?Sized>(
-    source: &S,
-    len: u64,
-    name: &Path,
-    journal_id: Uuid,
-    position: u64,
-    above: u64,
-) -> Result<Option<u64>, ScanError> {
-    let found = Blocks::new(source, len, name, BULK_BYTES).next_frame(journal_id, position, above)?;
-    Ok(found.map(|frame| frame.position))
+    Ok(greatest)
 }
 
 /// Reads the bytes of a frame again for replay, with the checks of the scan.
@@ -296,11 +285,8 @@ pub fn read_frame<S: ByteSource + ?Sized>(
         .frame_at(position)?
         .map_err(|error| blocks.damaged(position, error))?;
     if found != frame.header {
-        let error = FormatError::FrameChanged {
-            expected: frame.header.sequence,
-            found: found.sequence,
-        };
-        return Err(blocks.damaged(position, error));
+        let (expected, found) = (frame.header.sequence, found.sequence);
+        return Err(blocks.damaged(position, FormatError::FrameChanged { expected, found }));
     }
     Ok(blocks.frame)
 }
@@ -328,14 +314,8 @@ impl<'s, S: ByteSource + ?Sized> Blocks<'s, S> {
 
     /// The block at a position; shorter at the end of the file.
     fn block(&mut self, position: u64) -> Result<&[u8], ScanError> {
-        let name = &self.name;
-        self.window
-            .bytes(position, BLOCK_BYTES)
-            .map_err(|source| ScanError::Io {
-                file: name.clone(),
-                position,
-                source,
-            })
+        let block = self.window.bytes(position, BLOCK_BYTES);
+        block.map_err(|source| ScanError::io(&self.name, position, source))
     }
 
     /// Reads a whole frame into `self.frame` and verifies its checksum. The size of the file limits the read.
@@ -345,13 +325,8 @@ impl<'s, S: ByteSource + ?Sized> Blocks<'s, S> {
             Ok(header) => header,
             Err(error) => return Ok(Err(error)),
         };
-        let written = (FRAME_HEADER_BYTES as u64) + u64::from(header.payload_bytes);
-        if written > left {
-            return Ok(Err(FormatError::Short {
-                what: Part::Frame,
-                expected: written,
-                found: left,
-            }));
+        if header.written_bytes() as u64 > left {
+            return Ok(Err(short(Part::Frame, header.written_bytes(), left as usize)));
         }
         self.read(position, header.written_bytes())?;
         Ok(FrameHeader::check(&self.frame))
@@ -387,13 +362,7 @@ impl<'s, S: ByteSource + ?Sized> Blocks<'s, S> {
                 Ok(0) => break, // the file was truncated meanwhile; the checksum will not match
                 Ok(count) => filled += count,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(source) => {
-                    return Err(ScanError::Io {
-                        file: self.name.clone(),
-                        position: at,
-                        source,
-                    });
-                }
+                Err(source) => return Err(ScanError::io(&self.name, at, source)),
             }
         }
         self.frame.truncate(filled);
@@ -413,7 +382,8 @@ impl<'s, S: ByteSource + ?Sized> Blocks<'s, S> {
 mod tests {
     use super::*;
     use crate::journal::files::format::{
-        ENTRY_HEADER_BYTES, EntryHeader, EntryKind, entries, entry_bytes, write_entry_header,
+        ENTRY_HEADER_BYTES, EntryHeader, EntryKind, FRAME_HEADER_BYTES, entries, entry_bytes,
+        write_entry_header,
     };
     use types::{Offset, PartitionId, TopicIdPartition};
 

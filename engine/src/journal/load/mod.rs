@@ -158,16 +158,14 @@ impl DiskLoad {
     /// Waits until a log of this shard may write.
     pub(crate) async fn slot(&self, shard: usize) -> WriteSlot<'_> {
         let ticket = lock(&self.slots).push(shard);
-        let (slot, mut timer) = (
-            WriteSlot {
-                load: self,
-                ticket,
-                queued: now(),
-                bytes: 0,
-                kind: CommitKind::Unusual,
-            },
-            None,
-        );
+        let slot = WriteSlot {
+            load: self,
+            ticket,
+            queued: now(),
+            bytes: 0,
+            kind: CommitKind::Unusual,
+        };
+        let mut timer = None;
         poll_fn(|cx| {
             while !self.has_slot(ticket, cx.waker()) {
                 // No slot may ever become free, so a waiter must look for a stall itself.

@@ -19,7 +19,7 @@ pub(super) const STALLED_AFTER: Duration = Duration::from_millis(250);
 const TIMED_BYTES_MAX: u64 = 64 << 10;
 const SYNCS_IN_MEAN: u32 = 128;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct WriteSlots {
     shard_count: usize,
     next_ticket: u64,
@@ -52,12 +52,8 @@ impl WriteSlots {
     pub(super) fn new(shard_count: usize) -> WriteSlots {
         WriteSlots {
             shard_count,
-            next_ticket: 0,
-            held: Vec::new(),
-            waiting: VecDeque::new(),
-            last_took: Duration::ZERO,
             time_per_write: Duration::from_millis(1),
-            limit: WriteLimit::default(),
+            ..WriteSlots::default()
         }
     }
 

@@ -392,14 +392,14 @@ impl Frames {
                 ready.append(&mut write.wakers);
             }
         }
-        while self.in_flight.front().is_some_and(|write| write.is_done) {
+        while self.in_flight.front().is_some_and(|write| write.is_done)
+            && let Some(mut write) = self.in_flight.pop_front()
+        {
             self.durable += 1;
-            if let Some(mut write) = self.in_flight.pop_front() {
-                self.backlog_bytes = self.backlog_bytes.saturating_sub(write.bytes);
-                self.durable_replay_from = write.replay_from;
-                ready.append(&mut write.wakers);
-                self.spare_wakers = write.wakers;
-            }
+            self.backlog_bytes = self.backlog_bytes.saturating_sub(write.bytes);
+            self.durable_replay_from = write.replay_from;
+            ready.append(&mut write.wakers);
+            self.spare_wakers = write.wakers;
         }
     }
 
@@ -412,15 +412,9 @@ impl Frames {
     pub(super) fn take_waiters(&mut self) -> Vec<Waker> {
         let waiting = self.groups.iter_mut().map(|group| &mut group.wakers);
         let in_flight = self.in_flight.iter_mut().map(|write| &mut write.wakers);
-        let relays = self
-            .outboxes
-            .iter()
-            .filter_map(|outbox| outbox.relay.get().cloned());
-        waiting
-            .chain(in_flight)
-            .flat_map(std::mem::take)
-            .chain(relays)
-            .collect()
+        let relays = self.outboxes.iter().filter_map(|outbox| outbox.relay.get());
+        let wakers = waiting.chain(in_flight).flat_map(std::mem::take);
+        wakers.chain(relays.cloned()).collect()
     }
 
     /// Whether all appends are durable, and no zeros are being written.

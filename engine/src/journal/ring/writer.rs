@@ -83,16 +83,11 @@ async fn woken() {
 async fn write_frame(ring: &Ring, write: Write) -> io::Result<()> {
     // Buffers of one size are reused by the pool.
     let mut group = Group::new(write.bytes.max(ring.config.group_bytes_max), 0);
-    write
-        .parcels
-        .into_iter()
-        .for_each(|parcel| parcel.copy_to(&mut group));
-    let mut buffer = group.seal(
-        ring.layout.journal_id,
-        write.sequence,
-        write.replay_from,
-        write.durable,
-    );
+    for parcel in write.parcels {
+        parcel.copy_to(&mut group);
+    }
+    let journal_id = ring.layout.journal_id;
+    let mut buffer = group.seal(journal_id, write.sequence, write.replay_from, write.durable);
     loop {
         let (back, result) = write.file.write_synced(buffer, write.position).await;
         if !result.as_ref().is_err_and(is_shortage) || ring.has_ended() {

@@ -68,13 +68,8 @@ impl JournalPort {
     }
 
     pub(super) fn batch_header(&self, offset: Offset, gap: u32, batch: &[u8]) -> EntryHeader {
-        EntryHeader {
-            kind: EntryKind::Batch,
-            partition: self.partition,
-            offset,
-            body_bytes: batch.len() as u32, // a batch is shorter than 2 GiB
-            gap,
-        }
+        let header = EntryHeader::new(EntryKind::Batch, self.partition, offset, batch.len());
+        EntryHeader { gap, ..header }
     }
 
     /// Adds the batch to the journal's next write, and returns the sequence of that write.
@@ -98,21 +93,14 @@ impl JournalPort {
     /// Adds a receipt for `bytes` of a reused segment, which end at `offset`. Returns the sequence of its write.
     pub(super) fn add_receipt(&mut self, offset: Offset, receipt: &Receipt, bytes: u64) -> u64 {
         self.dirty.request();
-        self.push_receipt(
-            &EntryHeader::receipt(self.partition, offset),
-            receipt.as_bytes(),
-            bytes,
-        )
+        let header = EntryHeader::receipt(self.partition, offset);
+        self.push_receipt(&header, receipt.as_bytes(), bytes)
     }
 
     /// Makes the journal forget its records of the log, which ends at `offset`.
     pub(crate) fn reset_at(&self, offset: Offset) -> impl Future<Output = Result<(), JournalFault>> + use<> {
-        let (journal, kind) = (self.journal.clone(), EntryKind::Reset);
-        let header = EntryHeader {
-            kind,
-            ..self.batch_header(offset, 0, &[])
-        };
-        async move { journal.reset(header).await }
+        let (journal, partition) = (self.journal.clone(), self.partition);
+        async move { journal.reset(partition, offset).await }
     }
 
     pub(crate) fn request_sync(&mut self) {

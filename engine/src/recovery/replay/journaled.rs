@@ -88,8 +88,7 @@ impl Journaled {
     }
 
     /// The batches that continue a log from `end` on, without a hole.
-    pub fn batches_from(&self, key: TopicIdPartition, end: Offset) -> Vec<JournaledBatch> {
-        let mut end = end;
+    pub fn batches_from(&self, key: TopicIdPartition, mut end: Offset) -> Vec<JournaledBatch> {
         let mut batches = self.batches.get(&key).cloned().unwrap_or_default();
         batches.retain(|batch| {
             let fits = batch.end_before <= end && batch.base_offset >= end;

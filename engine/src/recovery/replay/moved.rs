@@ -11,7 +11,7 @@ use std::path::Path;
 
 use reactor::disk;
 
-use crate::journal::{AsideWriter, EntryHeader, EntryKind, JOURNAL_DIR, Journal, JournalError, files};
+use crate::journal::{AsideWriter, JOURNAL_DIR, Journal, JournalError, files};
 use types::{Offset, TopicIdPartition};
 
 const DIR_PREFIX: &str = "moved-";
@@ -23,14 +23,7 @@ impl Journal {
     /// for those of a folder that an operator has moved, and appends the truncated records again.
     #[reactor::boxed(?Send)]
     pub async fn release(&self, partition: TopicIdPartition, end: Offset) -> io::Result<()> {
-        let header = EntryHeader {
-            kind: EntryKind::Reset,
-            partition,
-            offset: end,
-            body_bytes: 0,
-            gap: 0,
-        };
-        self.reset(header).await.map_err(|fault| fault.to_io())
+        self.reset(partition, end).await.map_err(|fault| fault.to_io())
     }
 }
 
@@ -51,10 +44,6 @@ pub(super) fn begin(to: &Path) -> io::Result<AsideWriter> {
 /// The error hides its kind: it is about another disk, so the replay must not wait for space on its own.
 pub(super) fn failed(to: &Path, key: TopicIdPartition, source: &io::Error) -> JournalError {
     let (partition, topic_id) = (key.partition, key.topic_id);
-    let why = format!("partition {partition} of topic {topic_id}: {source}");
-    JournalError::io(
-        to,
-        "hand over the records of a moved folder",
-        io::Error::other(why),
-    )
+    let why = io::Error::other(format!("partition {partition} of topic {topic_id}: {source}"));
+    JournalError::io(to, "hand over the records of a moved folder", why)
 }

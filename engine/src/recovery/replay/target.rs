@@ -53,10 +53,8 @@ impl Target {
         let topic_id = key.topic_id;
         let partition: Arc<str> = Arc::from(format!("{}-{}", owner.topic, key.partition));
         let dir = log_dir.join(&*partition);
-        let failed = |operation| {
-            let dir = dir.clone();
-            move |source| JournalError::io(&dir, operation, source)
-        };
+        let own_dir = dir.as_path();
+        let failed = |operation| move |source| JournalError::io(own_dir, operation, source);
         let found = partition_metadata::read(&dir);
         if found.is_some_and(|found| found != topic_id) {
             // The directory of a deleted topic, restored by a power cut.
@@ -136,11 +134,8 @@ impl Target {
             self.flush()?;
             // As at a roll: a gap between two segments would look like a loss.
             let is_within_reach = next_offset.0 - self.end_offset.0 <= i64::from(i32::MAX);
-            self.begin_segment(if is_within_reach {
-                self.end_offset
-            } else {
-                base_offset
-            })?;
+            let end_offset = self.end_offset;
+            self.begin_segment(if is_within_reach { end_offset } else { base_offset })?;
         }
         self.buffer.extend_from_slice(entry.body);
         if let Some((_, size)) = &mut self.segment {
@@ -184,7 +179,7 @@ impl Target {
     }
 
     fn begin_segment(&mut self, base_offset: Offset) -> Result<(), JournalError> {
-        File::open(&self.log_path(base_offset), OpenMode::Create)
+        File::open(&FileKind::Log.path(&self.dir, base_offset), OpenMode::Create)
             .and_then(|file| file.set_len(0))
             .map_err(|source| JournalError::io(&self.dir, "create segment", source))?;
         self.segment = Some((base_offset, 0));
@@ -192,22 +187,14 @@ impl Target {
     }
 
     fn flush(&mut self) -> Result<(), JournalError> {
-        let Some((base_offset, size)) = self.segment else {
+        let Some((base_offset, size)) = self.segment.filter(|_| !self.buffer.is_empty()) else {
             return Ok(());
         };
-        if self.buffer.is_empty() {
-            return Ok(());
-        }
         let position = size - self.buffer.len() as u64;
-        let path = self.log_path(base_offset);
-        File::open(&path, OpenMode::ReadWrite)
+        File::open(&FileKind::Log.path(&self.dir, base_offset), OpenMode::ReadWrite)
             .and_then(|file| file.write_all_at(&self.buffer, position))
             .map_err(|source| JournalError::io(&self.dir, "write segment", source))?;
         self.buffer.clear();
         Ok(())
-    }
-
-    fn log_path(&self, base_offset: Offset) -> PathBuf {
-        FileKind::Log.path(&self.dir, base_offset)
     }
 }
