@@ -60,6 +60,19 @@ pub(crate) struct Step {
     pub(crate) is_done: bool,
 }
 
+impl Step {
+    pub(crate) fn last(bytes: u64) -> Step {
+        Step { bytes, is_done: true }
+    }
+
+    pub(crate) fn unfinished(bytes: u64) -> Step {
+        Step {
+            bytes,
+            is_done: false,
+        }
+    }
+}
+
 impl Verification {
     /// For the first `size_bytes` of a segment, which have these offsets.
     pub(crate) fn new(log: PathBuf, index: PathBuf, offsets: Range<Offset>, size_bytes: u64) -> Verification {

@@ -12,7 +12,7 @@
 use crate::format::{RemotePart, ScanError};
 use crate::log::{LogConfig, Offsets, State, Tiering};
 use crate::planted::{self, Bug};
-use crate::segment::{LocalSegment, Segments};
+use crate::segment::Segments;
 use types::{Offset, Timestamp};
 
 /// Segments to remove, from the front.
@@ -81,15 +81,9 @@ impl Expiry<'_> {
             _ => 0,
         };
         let mut expired = Expired::default();
-        for LocalSegment {
-            base_offset,
-            end,
-            size_bytes,
-            is_active,
-            ..
-        } in self.segments.list()
-        {
-            if end > self.offsets.high_watermark() || (is_active && size_bytes == 0) {
+        for segment in self.segments.list() {
+            let (base_offset, end, size_bytes) = (segment.base_offset, segment.end, segment.size_bytes);
+            if end > self.offsets.high_watermark() || (segment.is_active && size_bytes == 0) {
                 break;
             }
             let is_before_start = end <= self.offsets.log_start();
@@ -104,7 +98,7 @@ impl Expiry<'_> {
                 break;
             }
             surplus_bytes = surplus_bytes.saturating_sub(size_bytes);
-            if is_active {
+            if segment.is_active {
                 expired.is_active = true;
             } else if is_surplus || is_old {
                 expired.base_offsets.push((base_offset, Removal::Expired));
@@ -170,10 +164,8 @@ impl Expiry<'_> {
         let youngest = self.segments.youngest(first.base_offset)?;
         let on_disk_since = self.on_disk_since(first.base_offset, youngest, Timestamp(reactor::wall_ms()))?;
         let limits = [(youngest, whole_ms), (on_disk_since, local_ms)].into_iter();
-        let limits = limits.filter(|(_, ms)| *ms >= 0);
-        Ok(limits
-            .map(|(since, ms)| Timestamp(since.0.saturating_add(ms)))
-            .min())
+        let expiry = |(since, ms): (Timestamp, i64)| Timestamp(since.0.saturating_add(ms));
+        Ok(limits.filter(|(_, ms)| *ms >= 0).map(expiry).min())
     }
 
     /// The time from which `local.retention.ms` counts. One record with a future timestamp would keep its segment and all later ones

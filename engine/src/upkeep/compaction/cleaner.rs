@@ -8,17 +8,17 @@ use reactor::{File, OpenMode, disk};
 
 use super::filter::{Filter, Verdict};
 use super::offset_map::OffsetMap;
-use super::reader::Opened;
+use super::reader::Reader;
 use super::transactions::Transactions;
 use super::{CompactError, Sliced, Source};
 use crate::batch::Batch;
 use crate::format::{
-    AbortedTransaction, BULK_BYTES, FileKind, FileName, LargestTimestamp, SegmentIndex, Suffix, damaged,
-    relative, transaction_index,
+    AbortedTransaction, BULK_BYTES, BatchAt, FileKind, FileName, LargestTimestamp, Matches, SegmentIndex,
+    Suffix, damaged, relative, transaction_index,
 };
 use crate::planted::{self, Bug};
 use crate::recovery::Purge;
-use crate::segment::{Step, write_whole};
+use crate::segment::{Found, Step, write_whole};
 use types::Offset;
 
 /// Everything that the helper thread needs to know about the log.
@@ -39,21 +39,17 @@ pub(super) struct Cleaner {
 impl Cleaner {
     /// The aborted transactions that touch a segment. Some have their markers in later segments.
     pub(super) fn aborted_in(&self, source: &Source) -> Result<Vec<AbortedTransaction>, CompactError> {
-        let mut aborted = Vec::new();
-        let from = self
-            .transaction_files
-            .partition_point(|(base, _)| *base < source.base_offset);
-        for (_, path) in self.transaction_files.iter().skip(from) {
-            for entry in transaction_index::load(path).map_err(|error| source.io(error))? {
-                if entry.touches(source.base_offset, source.end) {
-                    aborted.push(entry);
-                }
-                if entry.last_stable_offset >= source.end {
-                    return Ok(aborted);
-                }
+        let mut matches = Matches::default();
+        let files = &self.transaction_files;
+        let from = files.partition_point(|(base, _)| *base < source.base_offset);
+        for (_, path) in &files[from..] {
+            let entries = transaction_index::load(path).map_err(|error| source.io(error))?;
+            matches.add(&entries, &(source.base_offset..source.end));
+            if matches.is_complete {
+                break;
             }
         }
-        Ok(aborted)
+        Ok(matches.aborted)
     }
 
     fn has_transactions(&self, source: &Source) -> bool {
@@ -64,16 +60,12 @@ impl Cleaner {
 }
 
 /// Neighbouring segments that become one.
-#[derive(Clone, Debug)]
-pub(super) struct CleanGroup {
-    pub(super) sources: Vec<Source>,
-}
+type CleanGroup = Vec<Source>;
 
 /// The new segment of a group: complete, synced, and named `.swap`.
 #[derive(Debug)]
 pub(super) struct Cleaned {
-    pub(super) base_offset: Offset,
-    pub(super) size_bytes: u64,
+    pub(super) segment: Found,
     pub(super) largest: LargestTimestamp,
     pub(super) has_transactions: bool,
     pub(super) purge: Option<Purge>,
@@ -86,23 +78,18 @@ pub(super) fn group(sources: &[Source], round_end: Offset, segment_bytes: u64) -
     let mut groups: Vec<CleanGroup> = Vec::new();
     let mut group_bytes = 0;
     for source in sources.iter().filter(|source| source.base_offset < round_end) {
-        let joins = groups
-            .last()
-            .and_then(|group| group.sources.first())
-            .is_some_and(|first| {
-                group_bytes + source.size_bytes <= segment_bytes
-                    && relative(first.base_offset, source.end).is_some()
-            });
+        let joins = |first: &Source| {
+            group_bytes + source.size_bytes <= segment_bytes
+                && relative(first.base_offset, source.end).is_some()
+        };
         match groups.last_mut() {
-            Some(group) if joins => {
+            Some(group) if joins(&group[0]) => {
                 group_bytes += source.size_bytes;
-                group.sources.push(source.clone());
+                group.push(source.clone());
             }
             _ => {
                 group_bytes = source.size_bytes;
-                groups.push(CleanGroup {
-                    sources: vec![source.clone()],
-                });
+                groups.push(vec![source.clone()]);
             }
         }
     }
@@ -116,7 +103,7 @@ pub(super) struct Cleaning {
     map: Arc<OffsetMap>,
     transactions: Transactions,
     output: Option<Output>,
-    /// Index in `group.sources` of the source being read; `position` is the position in it.
+    /// Index in `group` of the source being read; `position` is the position in it.
     at: usize,
     position: u64,
     is_changed: bool,
@@ -134,7 +121,7 @@ impl Cleaning {
         transactions: Transactions,
     ) -> Cleaning {
         Cleaning {
-            is_changed: group.sources.len() > 1,
+            is_changed: group.len() > 1,
             cleaner,
             group,
             map,
@@ -160,29 +147,27 @@ impl Cleaning {
             id: reactor::random_u64(),
         });
         // The purge is stored first, because a start puts every `.swap` segment into the log.
-        if let Some((purge, last)) = purge.zip(self.group.sources.last()) {
+        if let Some((purge, last)) = purge.zip(self.group.last()) {
             purge.store(&self.cleaner.dir).map_err(|error| last.io(error))?;
         }
         let index = self.transactions.take_index();
-        let Some((mut output, last)) = self.output.take().zip(self.group.sources.last()) else {
+        let Some((mut output, last)) = self.output.take().zip(self.group.last()) else {
             return Ok(());
         };
         if !self.is_changed {
             return disk::remove_file(&output.path).map_err(|error| last.io(error));
         }
         // Write the index even without entries: it must replace the old segment's index.
-        let had_transactions = self
-            .group
-            .sources
-            .iter()
-            .any(|source| self.cleaner.has_transactions(source));
+        let had_transactions = self.group.iter().any(|one| self.cleaner.has_transactions(one));
         let transactions = (had_transactions || !index.is_empty()).then_some(index.as_slice());
         output
             .seal(&self.cleaner.dir, transactions, &last.path)
             .map_err(|error| last.io(error))?;
         self.cleaned = Some(Cleaned {
-            base_offset: output.base_offset,
-            size_bytes: output.size_bytes,
+            segment: Found {
+                base_offset: output.base_offset,
+                size_bytes: output.size_bytes,
+            },
             largest: output.index.largest(),
             has_transactions: !index.is_empty(),
             purge,
@@ -196,12 +181,12 @@ impl Sliced for Cleaning {
     /// Reads about `slice_bytes` more and writes the remaining records. The last slice syncs the segment.
     fn step(&mut self, slice_bytes: u64) -> Result<Step, CompactError> {
         let mut spent = 0;
-        while let Some(source) = self.group.sources.get(self.at) {
+        while let Some(source) = self.group.get(self.at) {
             if self.position == 0 {
                 self.transactions.add(self.cleaner.aborted_in(source)?);
             }
-            let opened = Opened::new(source).map_err(|error| source.io(error))?;
-            let mut reader = opened.reader();
+            let file = source.open()?;
+            let mut reader = Reader::new(source, &file);
             let output = match &mut self.output {
                 Some(output) => output,
                 none => none.insert(
@@ -211,40 +196,25 @@ impl Sliced for Cleaning {
             loop {
                 if spent >= slice_bytes {
                     output.write_back();
-                    return Ok(Step {
-                        bytes: spent,
-                        is_done: false,
-                    });
+                    return Ok(Step::unfinished(spent));
                 }
-                let Some((batch, end)) = reader.batch(source, self.position)? else {
+                let Some((batch, end)) = reader.batch(self.position)? else {
                     break;
                 };
-                let is_last = self.at + 1 == self.group.sources.len() && end == source.size_bytes;
-                let verdict = self
-                    .cleaner
-                    .filter
-                    .judge(
-                        &batch,
-                        &self.map,
-                        &mut self.transactions,
-                        is_last,
-                        &mut self.purged_below,
-                    )
+                let is_last = self.at + 1 == self.group.len() && end == source.size_bytes;
+                let (filter, transactions) = (&self.cleaner.filter, &mut self.transactions);
+                let verdict = filter
+                    .judge(&batch, &self.map, transactions, is_last, &mut self.purged_below)
                     .map_err(|error| source.undecodable(self.position, error))?;
                 spent += end - self.position;
                 self.position = end;
+                self.is_changed |= !matches!(verdict, Verdict::AsItIs);
                 let written = match verdict {
                     Verdict::AsItIs => output.push(&batch),
-                    Verdict::Rewritten(bytes) => {
-                        self.is_changed = true;
-                        Batch::only(&bytes)
-                            .map_err(damaged)
-                            .and_then(|batch| output.push(&batch))
-                    }
-                    Verdict::Dropped => {
-                        self.is_changed = true;
-                        Ok(0)
-                    }
+                    Verdict::Rewritten(bytes) => Batch::only(&bytes)
+                        .map_err(damaged)
+                        .and_then(|batch| output.push(&batch)),
+                    Verdict::Dropped => Ok(0),
                 };
                 spent += written.map_err(|error| source.io(error))?;
             }
@@ -252,10 +222,7 @@ impl Sliced for Cleaning {
             self.position = 0;
         }
         self.seal()?;
-        Ok(Step {
-            bytes: spent,
-            is_done: true,
-        })
+        Ok(Step::last(spent))
     }
 
     /// Removes the file of a segment that will not be finished.
@@ -299,25 +266,22 @@ impl Output {
 
     /// Adds a batch and returns its size.
     fn push(&mut self, batch: &Batch<'_>) -> io::Result<u64> {
-        let position = self.size_bytes;
-        let bytes = batch.bytes();
-        let end = position + bytes.len() as u64;
-        if end > i32::MAX as u64 {
+        let (position, size_bytes) = (self.size_bytes, batch.size_bytes() as u64);
+        if position + size_bytes > i32::MAX as u64 {
             return Err(io::Error::other("a compacted segment outgrew 2 GiB"));
         }
-        self.index.push(
-            self.interval_bytes,
+        let batch_at = BatchAt {
             position,
-            bytes.len() as u64,
-            batch.last_offset(),
-            batch.max_timestamp(),
-        );
-        self.pending.extend_from_slice(bytes);
-        self.size_bytes = end;
+            size_bytes,
+            header: *batch.header(),
+        };
+        self.index.push_batch(self.interval_bytes, &batch_at);
+        self.pending.extend_from_slice(batch.bytes());
+        self.size_bytes += size_bytes;
         if self.pending.len() >= BULK_BYTES {
             self.write()?;
         }
-        Ok(bytes.len() as u64)
+        Ok(size_bytes)
     }
 
     fn write(&mut self) -> io::Result<()> {
@@ -344,12 +308,7 @@ impl Output {
         self.index.finish();
         let name = |kind, suffix| FileName::new(self.base_offset, kind, suffix).in_dir(dir);
         let mut derived = self.index.files().to_vec();
-        if let Some(transactions) = transactions {
-            derived.push((
-                FileKind::TransactionIndex,
-                transaction_index::encode(transactions),
-            ));
-        }
+        derived.extend(transactions.map(|all| (FileKind::TransactionIndex, transaction_index::encode(all))));
         for (kind, bytes) in &derived {
             write_whole(&name(*kind, Suffix::Cleaned), bytes)?.sync_data_blocking()?;
         }

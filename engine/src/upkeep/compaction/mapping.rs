@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::cleaner::Cleaner;
 use super::offset_map::OffsetMap;
-use super::reader::Opened;
+use super::reader::Reader;
 use super::transactions::Transactions;
 use super::{CompactError, Sliced, Source};
 use crate::batch::MAX_DECOMPRESSED_BYTES;
@@ -66,16 +66,13 @@ impl Sliced for Mapping {
             if self.position == 0 {
                 self.transactions.add(self.cleaner.aborted_in(source)?);
             }
-            let opened = Opened::new(source).map_err(|error| source.io(error))?;
-            let mut reader = opened.reader();
+            let file = source.open()?;
+            let mut reader = Reader::new(source, &file);
             loop {
                 if spent >= slice_bytes {
-                    return Ok(Step {
-                        bytes: spent,
-                        is_done: false,
-                    });
+                    return Ok(Step::unfinished(spent));
                 }
-                let Some((batch, end)) = reader.batch(source, self.position)? else {
+                let Some((batch, end)) = reader.batch(self.position)? else {
                     break;
                 };
                 let position = self.position;
@@ -96,10 +93,7 @@ impl Sliced for Mapping {
                         if let Some(key) = record.key
                             && !self.map.put(key, record.offset)
                         {
-                            return Ok(Step {
-                                bytes: spent,
-                                is_done: true,
-                            });
+                            return Ok(Step::last(spent));
                         }
                         self.map.advance_to(record.offset.next());
                     }
@@ -110,9 +104,6 @@ impl Sliced for Mapping {
             self.at += 1;
             self.position = 0;
         }
-        Ok(Step {
-            bytes: spent,
-            is_done: true,
-        })
+        Ok(Step::last(spent))
     }
 }

@@ -59,10 +59,9 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
-use crate::batch::BatchError;
 use crate::format::{Damage, DamageAt, ScanError};
 use crate::log::DiskFault;
-use crate::segment::Step;
+use crate::segment::{OnceRead, Step};
 use types::Offset;
 
 pub use filter::FilterError;
@@ -123,6 +122,12 @@ struct Source {
 }
 
 impl Source {
+    /// The segment is read once, and leaves no new pages in the page cache.
+    fn open(&self) -> Result<OnceRead, CompactError> {
+        let file = reactor::File::open_once(&self.path);
+        file.map(OnceRead).map_err(|error| self.io(error))
+    }
+
     fn io(&self, error: io::Error) -> CompactError {
         CompactError::Io {
             partition: self.partition.clone(),
@@ -134,16 +139,12 @@ impl Source {
     fn scan(&self, error: ScanError) -> CompactError {
         match error {
             ScanError::Io(error) => self.io(error),
-            ScanError::Damaged(DamageAt { position, damage }) => self.damaged(position, damage),
-        }
-    }
-
-    fn damaged(&self, position: u64, damage: Damage) -> CompactError {
-        CompactError::Damaged {
-            partition: self.partition.clone(),
-            segment: self.base_offset,
-            position,
-            damage,
+            ScanError::Damaged(DamageAt { position, damage }) => CompactError::Damaged {
+                partition: self.partition.clone(),
+                segment: self.base_offset,
+                position,
+                damage,
+            },
         }
     }
 
@@ -153,14 +154,6 @@ impl Source {
             segment: self.base_offset,
             position,
             source: source.into(),
-        }
-    }
-
-    /// The error for an invalid batch, or for one that changed on the disk.
-    fn batch(&self, position: u64, error: BatchError) -> CompactError {
-        match error {
-            BatchError::Crc { stored, computed } => self.damaged(position, Damage::Crc { stored, computed }),
-            error => self.undecodable(position, error),
         }
     }
 }

@@ -2,79 +2,69 @@
 //!
 //! It also checks the offsets. A raised one would make an old value replace the newer ones, and a merge would hide a lost segment.
 
-use reactor::File;
-
 use super::{CompactError, Source};
-use crate::batch::{Batch, HEADER_BYTES};
+use crate::batch::{Batch, BatchError, HEADER_BYTES};
 use crate::format::{BULK_BYTES, BatchAt, Damage, ScanError, Window};
 use crate::segment::{OnceRead, read_batch};
 use types::Offset;
 
-/// A segment that is read once. Reading it leaves no new pages in the page cache.
-pub(super) struct Opened {
-    file: OnceRead,
-    size_bytes: u64,
-}
-
-impl Opened {
-    pub(super) fn new(source: &Source) -> std::io::Result<Opened> {
-        Ok(Opened {
-            file: OnceRead(File::open_once(&source.path)?),
-            size_bytes: source.size_bytes,
-        })
-    }
-
-    pub(super) fn reader(&self) -> Reader<'_> {
-        Reader {
-            file: &self.file.0,
-            window: Window::new(&self.file, self.size_bytes, BULK_BYTES),
-            large: Vec::new(),
-        }
-    }
-}
-
 /// Reads an opened segment from batch to batch.
-pub(super) struct Reader<'o> {
-    file: &'o File,
-    window: Window<'o, OnceRead>,
+pub(super) struct Reader<'s> {
+    source: &'s Source,
+    file: &'s OnceRead,
+    window: Window<'s, OnceRead>,
     /// A batch that does not fit into the window.
     large: Vec<u8>,
 }
 
-impl Reader<'_> {
+impl<'s> Reader<'s> {
+    pub(super) fn new(source: &'s Source, file: &'s OnceRead) -> Reader<'s> {
+        Reader {
+            source,
+            file,
+            window: Window::new(file, source.size_bytes, BULK_BYTES),
+            large: Vec::new(),
+        }
+    }
+
     /// The batch at a position, and the position of its end; `None` at the end of the segment.
-    pub(super) fn batch(
-        &mut self,
-        source: &Source,
-        position: u64,
-    ) -> Result<Option<(Batch<'_>, u64)>, CompactError> {
+    pub(super) fn batch(&mut self, position: u64) -> Result<Option<(Batch<'_>, u64)>, CompactError> {
+        let source = self.source;
         let found = self.window.header(position).map_err(|error| source.scan(error))?;
         let Some(found) = found else {
             if position == 0 {
-                check_end(source, source.base_offset)?;
+                self.check_end(source.base_offset)
+                    .map_err(|error| source.scan(error))?;
             }
             return Ok(None);
         };
-        self.check_offsets(source, &found)?;
+        self.check_offsets(&found).map_err(|error| source.scan(error))?;
         let bytes = self.bytes(&found).map_err(|error| source.io(error))?;
-        let batch = Batch::only(bytes)
-            .and_then(|batch| batch.verify_crc().map(|()| batch))
-            .map_err(|error| source.batch(position, error))?;
-        Ok(Some((batch, found.end())))
+        match Batch::only(bytes).and_then(|batch| batch.verify_crc().map(|()| batch)) {
+            Ok(batch) => Ok(Some((batch, found.end()))),
+            Err(BatchError::Crc { stored, computed }) => {
+                Err(source.scan(Damage::Crc { stored, computed }.at(position).into()))
+            }
+            Err(error) => Err(source.undecodable(position, error)),
+        }
     }
 
-    fn check_offsets(&mut self, source: &Source, batch: &BatchAt) -> Result<(), CompactError> {
-        let next_offset = batch.header.next_offset();
-        batch
-            .check_follows(source.base_offset)
-            .and_then(|()| batch.check_within(&(source.base_offset..source.end)))
-            .map_err(|damage| source.scan(damage.into()))?;
-        match self.header_after(batch).map_err(|error| source.scan(error))? {
-            Some(next) => next
-                .check_follows(next_offset)
-                .map_err(|damage| source.scan(damage.into())),
-            None => check_end(source, next_offset),
+    fn check_offsets(&mut self, batch: &BatchAt) -> Result<(), ScanError> {
+        batch.check_follows(self.source.base_offset)?;
+        batch.check_within(&(self.source.base_offset..self.source.end))?;
+        match self.header_after(batch)? {
+            Some(next) => Ok(next.check_follows(batch.header.next_offset())?),
+            None => self.check_end(batch.header.next_offset()),
         }
+    }
+
+    /// Fails if the segment has lost batches after `expected`, where its last one ends.
+    fn check_end(&self, expected: Offset) -> Result<(), ScanError> {
+        let found = self.source.end;
+        if self.source.must_reach_end && expected < found {
+            return Err(Damage::Gap { expected, found }.at(self.source.size_bytes).into());
+        }
+        Ok(())
     }
 
     fn header_after(&mut self, batch: &BatchAt) -> Result<Option<BatchAt>, ScanError> {
@@ -90,18 +80,9 @@ impl Reader<'_> {
         match usize::try_from(found.size_bytes) {
             Ok(size) if size <= BULK_BYTES => self.window.bytes(found.position, size),
             _ => {
-                self.large = read_batch(self.file, found)?;
+                self.large = read_batch(&self.file.0, found)?;
                 Ok(&self.large)
             }
         }
     }
-}
-
-/// Fails if the segment has lost batches after `next_offset`, where its last one ends.
-fn check_end(source: &Source, next_offset: Offset) -> Result<(), CompactError> {
-    if source.must_reach_end && next_offset < source.end {
-        let (expected, found) = (next_offset, source.end);
-        return Err(source.damaged(source.size_bytes, Damage::Gap { expected, found }));
-    }
-    Ok(())
 }

@@ -4,12 +4,12 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::cleaner::{self, CleanGroup, Cleaned, Cleaning, Unpublished};
+use super::cleaner::{self, Cleaned, Cleaning, Unpublished};
 use super::mapping::Mapping;
 use super::plan::{Plan, compact_error, new_cleaner, plan_compaction, sources};
 use super::swap::{finish_swap, swap_in};
 use super::transactions::Transactions;
-use super::{CompactError, Compacted, Purging, Sliced};
+use super::{CompactError, Compacted, Purging, Sliced, Source};
 use crate::log::Log;
 use crate::segment::{copy_of, is_shortage, trash};
 use crate::upkeep::pace::Pace;
@@ -127,8 +127,7 @@ impl Log {
     }
 
     /// Runs the job slice by slice, at the log's rate.
-    async fn in_slices<J: Sliced>(&self, job: J, pace: &mut Pace) -> Result<J, CompactError> {
-        let mut job = job;
+    async fn in_slices<J: Sliced>(&self, mut job: J, pace: &mut Pace) -> Result<J, CompactError> {
         loop {
             let slice_bytes = pace.slice_bytes();
             let (back, step) = reactor::background_upkeep(move || {
@@ -163,8 +162,8 @@ impl Log {
         }
     }
 
-    async fn exchange(&self, group: &CleanGroup, cleaned: Cleaned) -> Result<(), CompactError> {
-        let base_offset = cleaned.base_offset;
+    async fn exchange(&self, group: &[Source], cleaned: Cleaned) -> Result<(), CompactError> {
+        let base_offset = cleaned.segment.base_offset;
         let (swapped, delay_ms) = {
             let state = &mut *self.state_mut();
             state.check_online()?;

@@ -5,10 +5,11 @@ use std::path::PathBuf;
 
 use reactor::disk;
 
-use super::cleaner::{CleanGroup, Cleaned};
+use super::Source;
+use super::cleaner::Cleaned;
 use crate::format::{FileKind, FileName, Suffix};
 use crate::log::State;
-use crate::segment::{Found, trash};
+use crate::segment::trash;
 use types::Offset;
 
 /// In the order of renaming. The log is last: until it has its final name, a start repeats the renaming.
@@ -28,19 +29,16 @@ pub(super) struct Swapped {
 /// Swaps segments in memory and renames the old files. The new files keep `.swap` until the directory is synced.
 /// Returns `None` and changes nothing if retention deleted one of the sources meanwhile, or the scrubber found it
 /// damaged.
-pub(super) fn swap_in(
-    state: &mut State,
-    group: &CleanGroup,
-    cleaned: Cleaned,
-) -> io::Result<Option<Swapped>> {
-    let all_there = group.sources.iter().all(|source| {
+pub(super) fn swap_in(state: &mut State, group: &[Source], cleaned: Cleaned) -> io::Result<Option<Swapped>> {
+    let found = cleaned.segment;
+    let all_there = group.iter().all(|source| {
         state.segments.has(source.base_offset, source.id)
             && !state.segments.quarantines().contains_key(&source.base_offset)
     });
     if !all_there {
         // The log first: without `.log.swap`, the other files are not a result of a compaction.
         for kind in FILES.into_iter().rev() {
-            let path = FileName::new(cleaned.base_offset, kind, Suffix::Swap).in_dir(&state.dir);
+            let path = FileName::new(found.base_offset, kind, Suffix::Swap).in_dir(&state.dir);
             if_there(kind, disk::remove_file(&path))?;
         }
         return Ok(None);
@@ -49,18 +47,14 @@ pub(super) fn swap_in(
     state.leave_cache();
     state.erase_from_journal();
     let mut discarded = Vec::new();
-    for source in &group.sources {
+    for source in group {
         if let Some(segment) = state.remove_segment(source.base_offset) {
             discarded.extend(trash::discard(&segment)?);
         }
-        if source.base_offset != cleaned.base_offset {
+        if source.base_offset != found.base_offset {
             discarded.extend(state.snapshots.discard(&state.dir, source.base_offset));
         }
     }
-    let found = Found {
-        base_offset: cleaned.base_offset,
-        size_bytes: cleaned.size_bytes,
-    };
     let segment_id = state
         .segments
         .insert_compacted(&found, cleaned.file, cleaned.largest);
@@ -75,11 +69,8 @@ pub(super) fn swap_in(
 
 /// Gives the new files their final names, unless retention has deleted the segment.
 pub(super) fn finish_swap(state: &mut State, base_offset: Offset, segment_id: u64) -> io::Result<()> {
-    let Some(segment) = state
-        .segments
-        .get_mut(base_offset)
-        .filter(|segment| segment.id == segment_id)
-    else {
+    let segment = state.segments.get_mut(base_offset);
+    let Some(segment) = segment.filter(|segment| segment.id == segment_id) else {
         return Ok(());
     };
     for kind in FILES {
