@@ -165,11 +165,8 @@ impl Readers {
         if self.readers.len() > READERS_MAX {
             let rank = |reader: &Reader| {
                 let is_absent = !reader.is_present(now);
-                (
-                    is_absent,
-                    is_absent && !reader.is_expected(now),
-                    reader.read.start,
-                )
+                let is_unexpected = is_absent && !reader.is_expected(now);
+                (is_absent, is_unexpected, reader.read.start)
             };
             if let Some(index) = (0..self.readers.len()).max_by_key(|index| rank(&self.readers[*index])) {
                 self.readers.swap_remove(index);
@@ -268,7 +265,10 @@ impl Readers {
     pub(crate) fn note_append(&mut self, origin: Origin, end_offset: Offset, now: impl FnOnce() -> Instant) {
         let was_led = std::mem::replace(&mut self.is_led, origin != Origin::Replication);
         if was_led && !self.is_led {
-            self.leadership_ended();
+            // The consumers go to the new leader. Those that read from this replica catch up again.
+            for reader in &mut self.readers {
+                reader.has_caught_up = false;
+            }
         }
         if self.is_led && end_offset == Offset::ZERO {
             self.expect_first(now());
@@ -289,13 +289,6 @@ impl Readers {
                 last_seen: now,
             });
         }
-    }
-
-    /// The consumers go to the new leader. Those that read from this replica catch up again.
-    fn leadership_ended(&mut self) {
-        self.readers
-            .iter_mut()
-            .for_each(|reader| reader.has_caught_up = false);
     }
 
     /// Whether a consumer is expected to read records below `end`. The first consumer of a small log does not count: it may never come,

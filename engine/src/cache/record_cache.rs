@@ -79,7 +79,8 @@ struct Shared {
     /// Sum of the chunks of all logs.
     kept: Cell<Kept>,
     is_watched: Cell<bool>,
-    metrics: Cell<Reads>,
+    read_from_memory: Cell<u64>,
+    read_from_files: Cell<u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -137,12 +138,6 @@ impl Kept {
     }
 }
 
-#[derive(Clone, Copy, Debug, Default)]
-struct Reads {
-    from_memory: u64,
-    from_files: u64,
-}
-
 /// Counts for `/metrics`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CacheMetrics {
@@ -186,7 +181,8 @@ impl RecordCache {
             taken_bytes: Cell::default(),
             kept: Cell::default(),
             is_watched: Cell::default(),
-            metrics: Cell::default(),
+            read_from_memory: Cell::default(),
+            read_from_files: Cell::default(),
         });
         RecordCache {
             shared,
@@ -249,16 +245,14 @@ impl RecordCache {
     }
 
     pub(crate) fn count_read(&self, bytes: u32, is_from_memory: bool) {
-        let mut reads = self.shared.metrics.get();
-        match is_from_memory {
-            true => reads.from_memory += u64::from(bytes),
-            false => reads.from_files += u64::from(bytes),
-        }
-        self.shared.metrics.set(reads);
+        let count = match is_from_memory {
+            true => &self.shared.read_from_memory,
+            false => &self.shared.read_from_files,
+        };
+        count.set(count.get() + u64::from(bytes));
     }
 
     pub fn metrics(&self) -> CacheMetrics {
-        let reads = self.shared.metrics.get();
         let oldest = self.shared.logs.iter().filter_map(|logs| {
             let logs = logs.borrow();
             logs.values().next().map(|listed| listed.oldest.age())
@@ -267,8 +261,8 @@ impl RecordCache {
             bytes: self.shared.kept.get().bytes,
             memory_bytes: self.shared.arena.bytes() + self.shared.kept.get().heap_bytes,
             oldest: oldest.max().unwrap_or_default(),
-            read_from_memory: reads.from_memory,
-            read_from_files: reads.from_files,
+            read_from_memory: self.shared.read_from_memory.get(),
+            read_from_files: self.shared.read_from_files.get(),
         }
     }
 }

@@ -193,29 +193,19 @@ impl TailCache {
     }
 
     fn first_unwritten(&self) -> usize {
-        self.first_from(self.written)
-    }
-
-    /// Index of the first batch that begins at or after `position`.
-    fn first_from(&self, position: u64) -> usize {
-        self.batches.partition_point(|batch| batch.position < position)
+        self.batches
+            .partition_point(|batch| batch.position < self.written)
     }
 
     /// The next bytes to write to the file, from at most `count` batches.
     pub(crate) fn unwritten(&self, count: usize) -> impl Iterator<Item = &[u8]> {
-        self.batches
-            .iter()
-            .skip(self.first_unwritten())
-            .take(count)
-            .map(|batch| &batch.bytes[..])
+        self.unwritten_batches().take(count).map(|(.., bytes)| &bytes[..])
     }
 
     /// Base offset, preceding gap and bytes of each batch that the file lacks.
     pub(crate) fn unwritten_batches(&self) -> impl Iterator<Item = (Offset, u32, &Bytes)> {
-        self.batches
-            .iter()
-            .skip(self.first_unwritten())
-            .map(|batch| (batch.base_offset, batch.gap, &batch.bytes))
+        let unwritten = self.batches.range(self.first_unwritten()..);
+        unwritten.map(|batch| (batch.base_offset, batch.gap, &batch.bytes))
     }
 
     /// Records that `bytes` more are in the file.
@@ -265,14 +255,9 @@ impl TailCache {
 
     /// Records how many bytes wait for a commit at the end of a direct write.
     pub(crate) fn note_backlog(&mut self, committed: Offset) {
-        let first = self
-            .batches
-            .partition_point(|batch| batch.next_offset <= committed);
-        let waiting = self
-            .batches
-            .get(first)
-            .map(|batch| self.bytes_after(batch.position));
-        self.backlog_bytes = waiting.unwrap_or(0);
+        let first = self.batches.partition_point(|held| held.next_offset <= committed);
+        let waiting = self.batches.get(first);
+        self.backlog_bytes = waiting.map_or(0, |batch| self.bytes_after(batch.position));
     }
 
     /// Bytes that producers had in flight at the last write. 0 unless the log is written directly.
@@ -369,15 +354,10 @@ impl TailCache {
             }
             return first;
         }
-        let is_written = self
-            .batches
-            .front()
-            .is_some_and(|first| first.end() <= self.written);
-        if is_written {
-            self.batches.pop_front()
-        } else {
-            None
+        if self.batches.front()?.end() > self.written {
+            return None;
         }
+        self.batches.pop_front()
     }
 
     /// Drops all written batches.

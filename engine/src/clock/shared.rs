@@ -90,10 +90,8 @@ impl Clock {
             );
         }
         let ahead_ms = sources.skew_ms(now).unwrap_or(0);
-        match (
-            shared.skew_ms.swap(ahead_ms, Ordering::Relaxed) != 0,
-            ahead_ms != 0,
-        ) {
+        let had_skew = shared.skew_ms.swap(ahead_ms, Ordering::Relaxed) != 0;
+        match (had_skew, ahead_ms != 0) {
             (false, true) => {
                 tracing::warn!(ahead_ms, "this broker's clock differs from that of most brokers")
             }

@@ -1,7 +1,6 @@
 //! The reused segments of logs that are not open. Kafka and earlier releases would take their old bytes for records.
 
-use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use reactor::disk;
 
@@ -45,7 +44,8 @@ impl DataDirectory {
                 ..self.open_state(partition)
             };
             let dir = self.partition_dir(partition);
-            end_reuse(&dir, &start, journaled.receipts(key)).map_err(failed("cut the reused segment of", dir))
+            end_reuse(&dir, &start, journaled.receipts(key))
+                .map_err(|error| io_error("cut the reused segment of", &dir, error))
         });
         // One failure must not leave the other segments as they are.
         ended.fold(Ok(()), Result::and)
@@ -59,11 +59,7 @@ impl DataDirectory {
         }
         self.reusing_partitions()?.iter().try_for_each(|partition| {
             let dir = self.partition_dir(partition);
-            forget_length(&dir).map_err(failed("remove the stale length in", dir))
+            forget_length(&dir).map_err(|error| io_error("remove the stale length in", &dir, error))
         })
     }
-}
-
-fn failed(operation: &'static str, dir: PathBuf) -> impl FnOnce(io::Error) -> DirectoryError {
-    move |error| io_error(operation, &dir, error)
 }

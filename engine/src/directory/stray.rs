@@ -10,7 +10,8 @@ use uuid::Uuid;
 use super::dir_name::DirName;
 use crate::batch::{BatchHeader, HEADER_BYTES, MAGIC};
 use crate::format::{
-    FileKind, FileName, IndexEntry, NAME_BYTES_MAX, OffsetIndex, STRAY_DIR_SUFFIX, Suffix, partition_metadata,
+    BatchAt, FileKind, FileName, IndexEntry, NAME_BYTES_MAX, OffsetIndex, STRAY_DIR_SUFFIX, Suffix,
+    partition_metadata,
 };
 
 /// An empty file in a stray, whose name ends with an offset.
@@ -71,18 +72,14 @@ fn late_batch(dir: &Path) -> io::Result<Option<(LeaderEpoch, Offset)>> {
             && let Some(batch) =
                 late_batch_of_segment(&dir.join(&entry.name), name.base_offset, high_watermark)?
         {
-            return Ok(Some((batch.leader_epoch, batch.last_offset)));
+            return Ok(Some((batch.header.leader_epoch(), batch.header.last_offset())));
         }
     }
     Ok(None)
 }
 
 /// The last batch below the high watermark, or else the first one. It fails if the segment begins with other bytes than a batch or zeros.
-fn late_batch_of_segment(
-    path: &Path,
-    base: Offset,
-    high_watermark: Offset,
-) -> io::Result<Option<FoundBatch>> {
+fn late_batch_of_segment(path: &Path, base: Offset, high_watermark: Offset) -> io::Result<Option<BatchAt>> {
     let file = File::open(path, OpenMode::Read)?;
     let Some(mut late) = batch_at(&file, 0)? else {
         let mut front = [0; HEADER_BYTES];
@@ -95,40 +92,32 @@ fn late_batch_of_segment(
     // The index saves reading the whole segment. It may be outdated, so its entry must match the batch.
     let index = disk::read(&path.with_extension(FileKind::OffsetIndex.extension())).unwrap_or_default();
     let (index, _) = OffsetIndex::parse_front(&index, file.len()?);
-    let offset_of = |entry: &IndexEntry| base.saturating_add(entry.relative_offset.into());
-    if let Some(entry) = index
-        .entries()
-        .iter()
-        .rfind(|entry| offset_of(entry) < high_watermark)
+    let is_committed =
+        |entry: &&IndexEntry| base.saturating_add(entry.relative_offset.into()) < high_watermark;
+    if let Some(entry) = index.entries().iter().rfind(is_committed)
         && let Some(batch) = batch_at(&file, entry.position.into())?
-        && batch.last_offset == offset_of(entry)
+        && batch.has_entry(base, *entry)
     {
         late = batch;
     }
-    while let Some(next) = batch_at(&file, late.next_position)?
-        && late.last_offset < next.last_offset
-        && next.last_offset < high_watermark
+    while let Some(next) = batch_at(&file, late.end())?
+        && late.header.last_offset() < next.header.last_offset()
+        && next.header.last_offset() < high_watermark
     {
         late = next;
     }
     Ok(Some(late))
 }
 
-struct FoundBatch {
-    leader_epoch: LeaderEpoch,
-    last_offset: Offset,
-    next_position: u64,
-}
-
-fn batch_at(file: &File, position: u64) -> io::Result<Option<FoundBatch>> {
+fn batch_at(file: &File, position: u64) -> io::Result<Option<BatchAt>> {
     let mut bytes = [0; HEADER_BYTES];
     let count = file.read_at(&mut bytes, position)?;
     let header = BatchHeader::peek(&bytes[..count])
         .filter(|header| header.magic() == MAGIC && header.size_bytes() >= HEADER_BYTES as i64);
-    Ok(header.map(|header| FoundBatch {
-        leader_epoch: header.leader_epoch(),
-        last_offset: header.last_offset(),
-        next_position: position + header.size_bytes().unsigned_abs(),
+    Ok(header.map(|&header| BatchAt {
+        position,
+        size_bytes: header.size_bytes().unsigned_abs(),
+        header,
     }))
 }
 

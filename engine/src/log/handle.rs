@@ -265,13 +265,8 @@ impl Log {
     /// Files that this log holds open: the active segment's, and those of closed segments in use.
     pub fn open_file_count(&self) -> usize {
         let state = self.state();
-        state
-            .segments
-            .closed()
-            .values()
-            .chain([&*state.segments.active])
-            .filter(|segment| segment.is_open())
-            .count()
+        let all = state.segments.closed().values().chain([&*state.segments.active]);
+        all.filter(|segment| segment.is_open()).count()
     }
 
     pub fn config(&self) -> Rc<LogConfig> {

@@ -1,7 +1,6 @@
 //! The log of a mirror's leader. It takes the batches of another cluster, and has no leader epoch of its own until its promotion.
 
 use std::io;
-use std::sync::Arc;
 
 use bytes::BytesMut;
 
@@ -69,12 +68,8 @@ impl Log {
             }
         }
         self.request_flush();
-        Err(AppendError::Refused {
-            partition: self.partition(),
-            offset: self.end_offset(),
-            operation: "write leader epochs",
-            source: Arc::new(io::ErrorKind::Interrupted.into()),
-        })
+        let pending = io::ErrorKind::Interrupted.into();
+        Err(self.state().refused("write leader epochs", pending))
     }
 
     pub fn has_open_transactions(&self) -> bool {
@@ -84,8 +79,7 @@ impl Log {
     /// The producers whose open transactions have no record in `epoch` or a later one, oldest first.
     pub fn transactions_before(&self, epoch: LeaderEpoch) -> Vec<(ProducerId, ProducerEpoch)> {
         let state = self.state();
-        state
-            .producers
-            .open_before(state.epochs.start_of(epoch, state.end_offset()))
+        let offset = state.epochs.start_of(epoch, state.end_offset());
+        state.producers.open_before(offset)
     }
 }

@@ -129,14 +129,8 @@ impl Log {
     ) -> Result<Vec<AbortedTransaction>, ReadError> {
         let state = self.state();
         state.check_online()?;
-        state
-            .transaction_reader()
-            .aborted(from, below)
-            .map_err(|source| ReadError::Io {
-                partition: state.partition.clone(),
-                offset: from,
-                source: Arc::new(source),
-            })
+        let aborted = state.transaction_reader().aborted(from, below);
+        aborted.map_err(|source| state.error_at(from, source.into()))
     }
 
     /// Records that a consumer or follower got the offsets `read`, or waits at the end of the log if there are none. The

@@ -147,12 +147,10 @@ impl ProducerEntry {
     /// of its last write. Otherwise it would expire when the log opens again, and its retries would be stored twice.
     pub(super) fn timestamp_to_store(&self, expiration_ms: i64) -> Timestamp {
         let age_ms = self.last_seen.0.saturating_sub(self.last_timestamp.0);
-        match self.current_transaction_start.is_none()
-            && age_ms > expiration_ms / 2
-            && self.last_seen.is_some()
-        {
-            true => self.last_seen,
-            false => self.last_timestamp,
+        let is_copying = age_ms > expiration_ms / 2 && self.last_seen.is_some();
+        match self.current_transaction_start {
+            None if is_copying => self.last_seen,
+            Some(_) | None => self.last_timestamp,
         }
     }
 
@@ -294,19 +292,13 @@ impl ProducerStates {
         let ended = self.ended_transactions.iter();
         let undecided = ended
             .filter(|(marker, _)| *marker >= high_watermark && !planted::is(Bug::UnreplicatedMarkerCounts));
-        starts
-            .next()
-            .into_iter()
-            .chain(undecided.map(|(_, first)| *first))
-            .min()
+        undecided.map(|(_, first)| *first).chain(starts.next()).min()
     }
 
     /// Everything below `high_watermark` is on all replicas.
     pub fn replicated_to(&mut self, high_watermark: Offset) {
-        let replicated = self
-            .ended_transactions
-            .partition_point(|(marker, _)| *marker < high_watermark);
-        self.ended_transactions.drain(..replicated);
+        let ended = &mut self.ended_transactions;
+        ended.drain(..ended.partition_point(|(marker, _)| *marker < high_watermark));
     }
 
     /// Whether records of this producer and epoch belong to a transaction that is open here.
@@ -454,18 +446,17 @@ impl ProducerStates {
             .entry(producer.id)
             .or_insert_with(|| ProducerEntry::new(ProducerEpoch::NONE));
         entry.last_seen = entry.last_seen.max(batch.now);
+        entry.last_timestamp = batch.max_timestamp;
+        entry.move_to_epoch(producer.epoch);
         match batch.marker {
             Some(coordinator_epoch) => {
-                entry.move_to_epoch(producer.epoch);
                 entry.coordinator_epoch = coordinator_epoch.unwrap_or(entry.coordinator_epoch);
-                entry.last_timestamp = batch.max_timestamp;
                 if let Some(start) = entry.current_transaction_start.take() {
                     self.open_transactions.remove(&start);
                     self.ended_transactions.push_back((batch.last_offset, start));
                 }
             }
             None => {
-                entry.move_to_epoch(producer.epoch);
                 if producer.base_sequence != entry.last_sequence().advance(1) {
                     entry.batch_count = 0;
                 }
@@ -476,7 +467,6 @@ impl ProducerStates {
                         .unwrap_or(i32::MAX),
                     timestamp: batch.max_timestamp,
                 });
-                entry.last_timestamp = batch.max_timestamp;
                 if batch.is_transactional && entry.current_transaction_start.is_none() {
                     entry.current_transaction_start = Some(batch.base_offset);
                     self.open_transactions.insert(batch.base_offset, producer.id);

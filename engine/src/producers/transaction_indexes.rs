@@ -181,11 +181,10 @@ impl TransactionReader<'_> {
             ProducerScan::of(self.segments, Offset(i64::MAX)),
             &self.segments.active,
         );
-        let unwritten = active
-            .tail
-            .unwritten_batches()
-            .filter(|_| base_offset == active.base_offset);
-        let unwritten: Vec<&[u8]> = unwritten.map(|(_, _, bytes)| &bytes[..]).collect();
+        let mut unwritten = Vec::new();
+        if base_offset == active.base_offset {
+            unwritten.extend(active.tail.unwritten(usize::MAX));
+        }
         let hidden = || {
             damaged(format!(
                 "segment {base_offset} and its transaction index are both damaged"

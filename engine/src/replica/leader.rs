@@ -195,11 +195,13 @@ impl Follower {
         (self.last_fetch, self.awaited_from) = (None, None);
     }
 
-    fn is_caught_up(&self, now: Instant, end: Offset, lag_max: Duration) -> bool {
+    fn has_reached(&self, end: Offset) -> bool {
         self.fetched.is_some_and(|fetched| fetched.offset >= end)
-            || self
-                .caught_up_at
-                .is_some_and(|at| now.saturating_since(at) <= lag_max)
+    }
+
+    fn is_caught_up(&self, now: Instant, end: Offset, lag_max: Duration) -> bool {
+        let is_recent = |at| now.saturating_since(at) <= lag_max;
+        self.has_reached(end) || self.caught_up_at.is_some_and(is_recent)
     }
 
     /// Whether the follower may join the ISR: its broker is active, and its fetch came from the registration in the
@@ -232,10 +234,7 @@ impl Leader {
         let mut leader = Leader {
             own,
             lag_max,
-            state: PartitionState {
-                replicas: Vec::new(),
-                ..state.clone()
-            },
+            state: state.clone(),
             epoch_start,
             log,
             high_watermark: high_watermark.clamp(log.start, log.durable.max(log.start)),
@@ -274,8 +273,7 @@ impl Leader {
 
     /// Whether the high watermark waits for this follower. A throttle that delayed it would delay the producers.
     pub fn waits_for(&self, now: Instant, id: BrokerId) -> bool {
-        let is_joining = |follower: &Follower| follower.broker.id == id && self.is_joining(now, follower);
-        self.counts(id) || self.followers.iter().any(is_joining)
+        self.counts(id) || self.follower(id).is_some_and(|one| self.is_joining(now, one))
     }
 
     pub fn has_pending_change(&self) -> bool {
@@ -312,14 +310,11 @@ impl Leader {
     /// Whether a fetch is valid: it comes from a replica of the partition, and not from an older registration of its
     /// broker.
     pub fn knows(&self, replica: BrokerId, broker_epoch: BrokerEpoch) -> bool {
-        self.followers.iter().any(|follower| {
-            follower.broker.id == replica
-                && (broker_epoch == BrokerEpoch::NONE
-                    || planted::is(Bug::BrokerEpochNotChecked)
-                    || follower
-                        .broker
-                        .broker_epoch
-                        .is_none_or(|known| known <= broker_epoch))
+        self.follower(replica).is_some_and(|follower| {
+            let known = follower.broker.broker_epoch;
+            broker_epoch == BrokerEpoch::NONE
+                || planted::is(Bug::BrokerEpochNotChecked)
+                || known.is_none_or(|known| known <= broker_epoch)
         })
     }
 
@@ -350,41 +345,25 @@ impl Leader {
     }
 
     fn set_state(&mut self, now: Instant, state: PartitionState) {
-        self.followers.retain(|follower| {
-            state
-                .replicas
-                .iter()
-                .any(|replica| replica.id == follower.broker.id)
-        });
-        for replica in state.replicas.iter().filter(|replica| replica.id != self.own) {
-            match self
-                .followers
-                .iter_mut()
-                .find(|follower| follower.broker.id == replica.id)
-            {
-                Some(follower) => {
-                    // A stopping broker goes on fetching after it has left the ISR.
-                    if std::mem::replace(&mut follower.broker, *replica).broker_epoch != replica.broker_epoch
-                    {
-                        follower.fall_behind();
-                    }
-                }
-                None => self.followers.push(Follower::new(now, *replica)),
-            }
-        }
-        let joined = state.isr.iter().filter(|id| !self.state.isr.contains(id));
-        for id in joined {
-            if let Some(follower) = self
-                .followers
-                .iter_mut()
-                .find(|follower| follower.broker.id == *id)
-            {
-                follower.caught_up_at = Some(now);
+        let is_replica = |id| state.replicas.iter().any(|replica| replica.id == id);
+        self.followers.retain(|follower| is_replica(follower.broker.id));
+        let own = self.own;
+        for replica in state.replicas.iter().filter(|replica| replica.id != own) {
+            let Some(follower) = self.follower_mut(replica.id) else {
+                self.followers.push(Follower::new(now, *replica));
+                continue;
+            };
+            // A stopping broker goes on fetching after it has left the ISR.
+            if std::mem::replace(&mut follower.broker, *replica).broker_epoch != replica.broker_epoch {
+                follower.fall_behind();
             }
         }
         for follower in &mut self.followers {
-            if self.state.isr.contains(&follower.broker.id) && !state.isr.contains(&follower.broker.id) {
-                follower.fall_behind();
+            let id = &follower.broker.id;
+            match (self.state.isr.contains(id), state.isr.contains(id)) {
+                (false, true) => follower.caught_up_at = Some(now),
+                (true, false) => follower.fall_behind(),
+                (false, false) | (true, true) => {}
             }
         }
         self.state = state;
@@ -393,10 +372,7 @@ impl Leader {
     /// Records were appended.
     pub fn handle_append(&mut self, now: Instant, log: LogEnds) {
         for follower in &mut self.followers {
-            if follower
-                .fetched
-                .is_some_and(|fetched| fetched.offset >= self.log.end)
-            {
+            if follower.has_reached(self.log.end) {
                 follower.caught_up_at = Some(now);
             }
         }
@@ -440,21 +416,13 @@ impl Leader {
     }
 
     /// A follower has fetched. The caller has checked [`Leader::knows`] and the leader epoch of the request.
-    pub fn handle_fetch(&mut self, now: Instant, log: LogEnds, fetch: FollowerFetch) {
+    pub fn handle_fetch(&mut self, now: Instant, log: LogEnds, mut fetch: FollowerFetch) {
         self.log = log;
         let end = log.end;
-        let fetch = match planted::is(Bug::SentCountsAsDurable) {
-            true => FollowerFetch {
-                offset: fetch.sent_to,
-                ..fetch
-            },
-            false => fetch,
-        };
-        let Some(follower) = self
-            .followers
-            .iter_mut()
-            .find(|follower| follower.broker.id == fetch.replica)
-        else {
+        if planted::is(Bug::SentCountsAsDurable) {
+            fetch.offset = fetch.sent_to;
+        }
+        let Some(follower) = self.follower_mut(fetch.replica) else {
             return;
         };
         if fetch.offset >= end {
@@ -479,14 +447,12 @@ impl Leader {
     pub fn handle_timer(&mut self, now: Instant, log: LogEnds) {
         self.log = log;
         self.review(now);
-        if self.pending.is_some() || !self.may_request(now) {
+        if !self.may_request(now) {
             return;
         }
         let end = self.log.end;
-        let lags = |id: &BrokerId| {
-            let follower = self.followers.iter().find(|follower| follower.broker.id == *id);
-            follower.is_some_and(|follower| !follower.is_caught_up(now, end, self.lag_max))
-        };
+        let is_behind = |follower: &Follower| !follower.is_caught_up(now, end, self.lag_max);
+        let lags = |id: &BrokerId| self.follower(*id).is_some_and(is_behind);
         let (out, isr): (Vec<BrokerId>, Vec<BrokerId>) = self.state.isr.iter().copied().partition(lags);
         if !out.is_empty() {
             self.request_isr(isr);
@@ -527,8 +493,17 @@ impl Leader {
         self.actions.pop_front()
     }
 
+    fn follower(&self, id: BrokerId) -> Option<&Follower> {
+        self.followers.iter().find(|one| one.broker.id == id)
+    }
+
+    fn follower_mut(&mut self, id: BrokerId) -> Option<&mut Follower> {
+        self.followers.iter_mut().find(|one| one.broker.id == id)
+    }
+
+    /// Whether a change of the ISR may be requested now.
     fn may_request(&self, now: Instant) -> bool {
-        self.no_request_before.is_none_or(|at| now >= at)
+        self.pending.is_none() && self.no_request_before.is_none_or(|at| now >= at)
     }
 
     /// Whether the high watermark waits for a replica, because it is in the ISR or in the requested one.
@@ -602,7 +577,7 @@ impl Leader {
     }
 
     fn expand(&mut self, now: Instant) {
-        if self.pending.is_some() || !self.may_request(now) {
+        if !self.may_request(now) {
             return;
         }
         let from = self.high_watermark.max(self.epoch_start);
@@ -611,16 +586,10 @@ impl Leader {
                 && self.is_welcome(follower)
                 && follower.offset() >= from
         };
-        let joining: Vec<BrokerId> = self
-            .followers
-            .iter()
-            .filter(may_join)
-            .map(|follower| follower.broker.id)
-            .collect();
+        let joining = self.followers.iter().filter(may_join);
+        let joining: Vec<BrokerId> = joining.map(|follower| follower.broker.id).collect();
         if !joining.is_empty() {
-            let mut isr = self.state.isr.clone();
-            isr.extend(joining);
-            self.request_isr(isr);
+            self.request_isr([&self.state.isr[..], &joining].concat());
         }
     }
 
@@ -634,10 +603,8 @@ impl Leader {
                 let own = self.state.replicas.iter().find(|replica| replica.id == *id);
                 return own.and_then(|own| own.broker_epoch).unwrap_or(BrokerEpoch::NONE);
             }
-            let follower = self.followers.iter().find(|follower| follower.broker.id == *id);
-            follower
-                .and_then(|follower| follower.fetched)
-                .map_or(BrokerEpoch::NONE, |fetched| fetched.broker_epoch)
+            let fetched = self.follower(*id).and_then(|follower| follower.fetched);
+            fetched.map_or(BrokerEpoch::NONE, |fetched| fetched.broker_epoch)
         };
         let alter = AlterIsr {
             leader_epoch: self.state.leader_epoch,

@@ -304,22 +304,19 @@ fn place_of(
     if to <= base {
         return Ok((0, base)); // also if the first header is damaged
     }
-    let mut position = floor_position(dir, base, file, size, to);
-    let mut end = base;
+    let floor = floor_position(dir, base, file, size, to);
+    let (mut position, mut end) = (floor, base);
     let mut window = Window::new(file, size, SCAN_BYTES);
-    let mut is_first = true;
     while let Some(batch) = window.header(position)? {
         if batch.header.next_offset() > to {
-            if is_first && position > 0 {
+            if position == floor && position > 0 {
                 // the index pointed to this batch; the previous one ends at this base offset, or earlier if there is a
                 // hole
                 end = batch.header.base_offset();
             }
-            return Ok((position, end));
+            break;
         }
-        is_first = false;
-        end = batch.header.next_offset();
-        position = batch.end();
+        (position, end) = (batch.end(), batch.header.next_offset());
     }
     Ok((position, end))
 }

@@ -362,33 +362,25 @@ impl State {
             log_start_offset: self.offsets.log_start(),
             duplicate: true,
         };
-        match self
-            .producers
-            .check(producer, info.is_transactional, info.is_control, origin)
-        {
+        let (producers, is_transactional) = (&self.producers, info.is_transactional);
+        match producers.check(producer, is_transactional, info.is_control, origin) {
             Ok(Verdict::Append) => Ok(None),
-            Ok(Verdict::Duplicate(batch)) => Ok(Some(duplicate(
-                batch.first_offset(),
-                batch.last_offset,
-                batch.timestamp,
+            Ok(Verdict::Duplicate(first)) => Ok(Some(duplicate(
+                first.first_offset(),
+                first.last_offset,
+                first.timestamp,
             ))),
-            Err(source) => {
-                match self
-                    .producers
-                    .stored_before(producer, info.is_transactional, info.max_timestamp)
-                {
-                    Some(end) if origin == Origin::Client => Ok(Some(duplicate(
-                        Offset::NONE,
-                        end.saturating_add(-1),
-                        Timestamp::NONE,
-                    ))),
-                    Some(_) | None => Err(AppendError::Producer {
-                        partition: self.partition.clone(),
-                        offset,
-                        source,
-                    }),
+            Err(source) => match producers.stored_before(producer, is_transactional, info.max_timestamp) {
+                Some(end) if origin == Origin::Client => {
+                    let last_offset = end.saturating_add(-1);
+                    Ok(Some(duplicate(Offset::NONE, last_offset, Timestamp::NONE)))
                 }
-            }
+                Some(_) | None => Err(AppendError::Producer {
+                    partition: self.partition.clone(),
+                    offset,
+                    source,
+                }),
+            },
         }
     }
 
@@ -444,6 +436,10 @@ impl State {
         if is_disk_full(&error) {
             return self.disk_full(size_bytes);
         }
+        self.refused(operation, error)
+    }
+
+    pub(in crate::log) fn refused(&self, operation: &'static str, error: io::Error) -> AppendError {
         AppendError::Refused {
             partition: self.partition.clone(),
             offset: self.end_offset(),

@@ -81,15 +81,9 @@ impl Log {
 
     /// Starts a sync if records have waited for `flush.ms`, and does not wait for it.
     pub fn flush_if_due(&self, now: Timestamp) {
-        let due = {
-            let state = self.state();
-            state
-                .flush
-                .is_due(now, state.config.flush_ms)
-                .then_some(state.end_offset())
-        };
-        if let Some(end_offset) = due {
-            request(&self.inner, end_offset);
+        let flush_ms = self.state().config.flush_ms;
+        if self.state().flush.is_due(now, flush_ms) {
+            self.request_flush();
         }
     }
 

@@ -35,7 +35,6 @@ pub(crate) struct FlushState {
     oldest_sequence: Option<u64>,
     /// Sequence of the write that holds the oldest append since the running sync began.
     oldest_since_sync: Option<u64>,
-    /// Number of truncations.
     truncations: u64,
     /// Highest offset for which a sync was requested.
     wanted: Offset,
@@ -86,12 +85,10 @@ impl FlushState {
         }
     }
 
-    /// Everything below may be acknowledged.
     pub(crate) fn committed(&self) -> Offset {
         self.committed
     }
 
-    /// Everything below is in segment files that are on stable storage.
     pub(crate) fn recovery_point(&self) -> Offset {
         self.recovery_point
     }
@@ -107,7 +104,6 @@ impl FlushState {
         self.oldest_sequence
     }
 
-    /// Sequence of the last write of the journal that has records of this log.
     pub(crate) fn batch_sequence(&self) -> Option<u64> {
         self.batch_sequence
     }
@@ -137,7 +133,7 @@ impl FlushState {
         }
     }
 
-    /// FlagFiles a receipt in the journal that covers all appends below `end_offset`.
+    /// Records a receipt in the journal that covers all appends below `end_offset`.
     pub(super) fn note_receipt(&mut self, sequence: u64, end_offset: Offset) {
         self.receipted = (end_offset, sequence);
         self.note_entry(sequence);
@@ -351,18 +347,10 @@ impl FlushState {
     /// A sync stopped early, but nothing is lost: the next one writes the same files. There must be a next one, because
     /// a caller may wait for the directory or the epochs, not only for records.
     pub(super) fn give_back(&mut self, taken: Taken) {
-        let Taken {
-            mut closed,
-            mut derived,
-            is_directory_dirty,
-            are_epochs_dirty,
-        } = taken;
-        closed.append(&mut self.closed);
-        derived.append(&mut self.derived);
-        self.closed = closed;
-        self.derived = derived;
-        self.is_directory_dirty |= is_directory_dirty;
-        self.are_epochs_dirty |= are_epochs_dirty;
+        self.closed.splice(..0, taken.closed);
+        self.derived.splice(..0, taken.derived);
+        self.is_directory_dirty |= taken.is_directory_dirty;
+        self.are_epochs_dirty |= taken.are_epochs_dirty;
         self.is_directory_syncing = false;
         self.is_asked_again = true;
     }
@@ -417,7 +405,6 @@ impl FlushState {
         (!self.has_gap()).then_some(self.sequence)
     }
 
-    /// Number of truncations.
     pub(crate) fn truncations(&self) -> u64 {
         self.truncations
     }

@@ -58,11 +58,16 @@ impl RollTimer {
 }
 
 impl Log {
-    /// Closes the active segment if it is older than `segment.ms`. Returns whether it did.
+    /// Closes the active segment if it is older than `segment.ms`. Returns whether it did. The clock decides, not the timestamps:
+    /// otherwise, old records that are written now would get a segment each.
     pub fn roll_if_due(&self, now: Timestamp) -> Result<bool, DiskFault> {
         let mut state = self.state_mut();
         state.check_online()?;
-        match state.roll_if_due(now) {
+        let timer = &state.writer.roll;
+        if state.segments.active.size_bytes == 0 || timer.age_ms(now) <= timer.age_max_ms(&state.config) {
+            return Ok(false);
+        }
+        match state.roll_unless_written(now) {
             Ok(is_rolled) => Ok(is_rolled),
             // The old segment stays active, and the next call tries again.
             Err(error) if !is_disk_failure(&error) => Ok(false),
@@ -103,11 +108,8 @@ impl Log {
     pub fn active_since(&self) -> Option<Timestamp> {
         let state = self.state();
         let (active, created) = (&state.segments.active, state.writer.roll.created);
-        (active.size_bytes > 0).then(|| {
-            active
-                .first_timestamp()
-                .map_or(created, |first| first.min(created))
-        })
+        let first = active.first_timestamp().unwrap_or(created);
+        (active.size_bytes > 0).then_some(first.min(created))
     }
 
     /// Closes the active segment of a compacted log if its first batch is older than `max.compaction.lag.ms`, so that compaction
@@ -195,16 +197,6 @@ impl State {
             Err(error) if is_disk_failure(&error) || self.health.fault().is_some() => Err(error),
             _ => Ok(()),
         }
-    }
-
-    /// Rolls a segment that was created longer ago than `segment.ms`. The clock decides, not the timestamps: otherwise,
-    /// old records that are written now would get a segment each.
-    pub(crate) fn roll_if_due(&mut self, now: Timestamp) -> io::Result<bool> {
-        let age_ms = self.writer.roll.age_ms(now);
-        if self.segments.active.size_bytes == 0 || age_ms <= self.writer.roll.age_max_ms(&self.config) {
-            return Ok(false);
-        }
-        self.roll_unless_written(now)
     }
 
     /// Whether a direct write or a truncation has the active segment's file to itself, or the file still has old bytes.

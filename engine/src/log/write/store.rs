@@ -11,6 +11,7 @@ use crate::segment::{WriteError, is_disk_failure};
 use types::Offset;
 
 /// The result of [`State::store`].
+#[derive(Default)]
 pub(super) struct Stored {
     /// The sequence of the journal's write, if that has the batch.
     pub(super) sequence: Option<u64>,
@@ -34,10 +35,7 @@ impl State {
             self.write_through(&batch)?;
             self.keep_written(batch, base_offset, next_offset);
             self.writer.spares.note_large_batch(size_bytes);
-            return Ok(Stored {
-                sequence: None,
-                wants_sync: false,
-            });
+            return Ok(Stored::default());
         };
         let (active, mut sequence) = (&mut self.segments.active, None);
         if route == Route::Journal {
@@ -141,14 +139,12 @@ impl State {
         let size_bytes = batch.len() as u64;
         self.write_tail()
             .map_err(|error| self.append_failed("write segment", error, size_bytes))?;
-        self.segments
-            .active
-            .write_through(batch)
-            .map_err(|error| match error {
-                WriteError::Open(error) => self.append_failed("open segment", error, size_bytes),
-                WriteError::Write(error) => self.append_failed("write", error, size_bytes),
-                WriteError::Truncate(error) => self.fail("truncate after a failed write", error).into(),
-            })
+        let written = self.segments.active.write_through(batch);
+        written.map_err(|error| match error {
+            WriteError::Open(error) => self.append_failed("open segment", error, size_bytes),
+            WriteError::Write(error) => self.append_failed("write", error, size_bytes),
+            WriteError::Truncate(error) => self.fail("truncate after a failed write", error).into(),
+        })
     }
 
     /// Whether the topic accepts records in the page cache as committed, and no sync is due.
