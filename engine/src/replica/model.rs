@@ -46,6 +46,10 @@ impl Log {
         }
     }
 
+    fn unsynced(&self) -> usize {
+        self.records.len() - self.durable
+    }
+
     fn push(&mut self, record: Record) {
         self.epochs.assign(record.epoch, self.end_offset());
         self.records.push(record);
@@ -249,8 +253,7 @@ impl World {
     }
 
     fn sync(&mut self, id: usize) {
-        let unsynced = self.brokers[id].log.records.len() - self.brokers[id].log.durable;
-        let more = self.below(unsynced + 1);
+        let more = self.below(self.brokers[id].log.unsynced() + 1);
         self.sync_records(id, more);
     }
 
@@ -335,31 +338,21 @@ impl World {
         if broker.epoch != fetch.epoch || !leader.knows(replica, broker_epoch) {
             return None;
         }
-        let known = broker.log.end_of_epoch(position.last_epoch);
-        let diverging = match known {
-            Some((epoch, end)) if epoch < position.last_epoch || end < position.offset => Some(Diverging {
-                epoch,
-                end_offset: end,
-            }),
-            None if position.last_epoch.is_some() => Some(Diverging {
-                epoch: LeaderEpoch::NONE,
-                end_offset: Offset(broker.high_watermark),
-            }),
-            _ => None,
+        let diverging = match broker.log.end_of_epoch(position.last_epoch) {
+            None if position.last_epoch.is_some() => Some((LeaderEpoch::NONE, Offset(broker.high_watermark))),
+            known => known.filter(|(epoch, end)| *epoch < position.last_epoch || *end < position.offset),
         };
+        let diverging = diverging.map(|(epoch, end_offset)| Diverging { epoch, end_offset });
         let mut records = Vec::new();
         if diverging.is_none() {
-            leader.handle_fetch(
-                now,
-                broker.log.ends(),
-                FollowerFetch {
-                    replica,
-                    broker_epoch,
-                    offset: position.offset,
-                    log_start: Offset(0),
-                    sent_to,
-                },
-            );
+            let report = FollowerFetch {
+                replica,
+                broker_epoch,
+                offset: position.offset,
+                log_start: Offset(0),
+                sent_to,
+            };
+            leader.handle_fetch(now, broker.log.ends(), report);
             let after = broker.log.records.iter().skip(sent_to.0 as usize);
             records = after.take(count_max).copied().collect();
         }
@@ -398,10 +391,9 @@ impl World {
                     broker.log.end_offset(),
                     "a response continues the log"
                 );
-                answer
-                    .records
-                    .into_iter()
-                    .for_each(|record| broker.log.push(record));
+                for record in answer.records {
+                    broker.log.push(record);
+                }
                 if broker.link.is_none() {
                     broker.log.durable = broker.log.records.len();
                 }
@@ -497,14 +489,9 @@ impl World {
     fn elect(&mut self) {
         let state = &self.decided.state;
         let is_active = |id: &BrokerId| state.replicas[id.0 as usize].is_active;
-        let candidates: Vec<usize> = state
-            .isr
-            .iter()
-            .filter(|id| is_active(id))
-            .map(|id| id.0 as usize)
-            .collect();
+        let candidates: Vec<BrokerId> = state.isr.iter().copied().filter(is_active).collect();
         let chosen = self.below(candidates.len());
-        self.set_leader(candidates.get(chosen).copied());
+        self.set_leader(candidates.get(chosen).map(|id| id.0 as usize));
     }
 
     fn set_leader(&mut self, leader: Option<usize>) {
@@ -548,8 +535,7 @@ impl World {
     }
 
     fn crash(&mut self, id: usize) {
-        let unsynced = self.brokers[id].log.records.len() - self.brokers[id].log.durable;
-        let kept = self.below(unsynced + 1);
+        let kept = self.below(self.brokers[id].log.unsynced() + 1);
         self.restart_with(id, self.brokers[id].log.durable + kept);
     }
 
@@ -610,11 +596,8 @@ impl World {
             }
             Role::Leader(_) | Role::Idle => {
                 broker.link.iter_mut().for_each(streams::Link::leave_session);
-                broker.role = Role::Follower(Follower::new(
-                    state.leader_epoch,
-                    pause,
-                    FetchPosition::of(&broker.log),
-                ));
+                let position = FetchPosition::of(&broker.log);
+                broker.role = Role::Follower(Follower::new(state.leader_epoch, pause, position));
             }
         }
         self.run_actions(id);

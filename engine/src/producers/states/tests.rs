@@ -11,21 +11,46 @@ fn batch(epoch: i16, base: i32, records: i32) -> BatchProducer {
     }
 }
 
+/// The batch in the log at `base_offset`, outside a transaction. Both clocks show `ms`.
+fn stored(producer: BatchProducer, base_offset: i64, ms: i64) -> ProducerBatch {
+    let delta =
+        (i64::from(producer.last_sequence.0) - i64::from(producer.base_sequence.0)).rem_euclid(1 << 31);
+    ProducerBatch {
+        producer,
+        base_offset: Offset(base_offset),
+        last_offset: Offset(base_offset + delta),
+        max_timestamp: Timestamp(ms),
+        now: Timestamp(ms),
+        is_transactional: false,
+        marker: None,
+    }
+}
+
+fn transactional(producer: BatchProducer, base_offset: i64) -> ProducerBatch {
+    ProducerBatch {
+        is_transactional: true,
+        ..stored(producer, base_offset, 1)
+    }
+}
+
+fn marker(offset: i64, coordinator_epoch: i32) -> ProducerBatch {
+    ProducerBatch {
+        marker: Some(Some(coordinator_epoch)),
+        ..transactional(batch(0, 0, 1), offset)
+    }
+}
+
+/// Records the first batch of a producer, whose clock shows `stamped`.
+fn write_as(states: &mut ProducerStates, id: i64, stamped: i64, now: i64) {
+    let mut first = stored(batch(0, 0, 1), states.end_offset().0, stamped);
+    (first.producer.id, first.now) = (ProducerId(id), Timestamp(now));
+    states.record(&first);
+}
+
 fn write(states: &mut ProducerStates, producer: BatchProducer) -> Result<Verdict, ProducerError> {
     let verdict = states.check(&producer, false, false, Origin::Client)?;
     if verdict == Verdict::Append {
-        let base_offset = states.end_offset();
-        let records =
-            (i64::from(producer.last_sequence.0) - i64::from(producer.base_sequence.0)).rem_euclid(1 << 31);
-        states.record(&ProducerBatch {
-            producer,
-            base_offset,
-            last_offset: base_offset.saturating_add(records),
-            max_timestamp: Timestamp(1000),
-            now: Timestamp(1000),
-            is_transactional: false,
-            marker: None,
-        });
+        states.record(&stored(producer, states.end_offset().0, 1000));
     }
     Ok(verdict)
 }
@@ -86,15 +111,7 @@ fn a_producer_that_the_leader_had_forgotten_loses_its_earlier_batches() {
     let mut states = ProducerStates::new(Offset(0));
     assert_eq!(write(&mut states, batch(0, 0, 4)), Ok(Verdict::Append));
     assert_eq!(write(&mut states, batch(0, 4, 4)), Ok(Verdict::Append));
-    states.record(&ProducerBatch {
-        producer: batch(0, 0, 4),
-        base_offset: Offset(8),
-        last_offset: Offset(11),
-        max_timestamp: Timestamp(1000),
-        now: Timestamp(1000),
-        is_transactional: false,
-        marker: None,
-    });
+    states.record(&stored(batch(0, 0, 4), 8, 1000));
     let Ok(Verdict::Duplicate(retried)) = write(&mut states, batch(0, 0, 4)) else {
         panic!("a retry is a duplicate");
     };
@@ -106,15 +123,7 @@ fn a_producer_that_the_leader_had_forgotten_loses_its_earlier_batches() {
 fn a_producer_of_old_records_is_remembered_while_it_writes() {
     // A copy of last year's topic must stay idempotent.
     let mut states = ProducerStates::new(Offset(0));
-    states.record(&ProducerBatch {
-        producer: batch(0, 0, 1),
-        base_offset: Offset(0),
-        last_offset: Offset(0),
-        max_timestamp: Timestamp(5),
-        now: Timestamp(1_000_000),
-        is_transactional: false,
-        marker: None,
-    });
+    write_as(&mut states, 7, 5, 1_000_000);
     states.expire(Timestamp(1_000_999), 1000);
     assert!(matches!(
         write(&mut states, batch(0, 0, 1)),
@@ -138,16 +147,7 @@ fn sequences_wrap_to_zero() {
 #[test]
 fn an_open_transaction_holds_back_stability() {
     let mut states = ProducerStates::new(Offset(0));
-    let mut append = ProducerBatch {
-        producer: batch(0, 0, 1),
-        base_offset: Offset(5),
-        last_offset: Offset(5),
-        max_timestamp: Timestamp(1),
-        now: Timestamp(1),
-        is_transactional: true,
-        marker: None,
-    };
-    states.record(&append);
+    states.record(&transactional(batch(0, 0, 1), 5));
     assert_eq!(states.first_unstable_offset(Offset(6)), Some(Offset(5)));
     assert!(states.has_open_transaction(ProducerId(7), ProducerEpoch(0)));
     let outside = states.check(&batch(0, 1, 1), false, false, Origin::Client);
@@ -155,13 +155,7 @@ fn an_open_transaction_holds_back_stability() {
         outside,
         Err(ProducerError::TransactionOpen { since: Offset(5), .. })
     ));
-    append = ProducerBatch {
-        marker: Some(Some(9)),
-        base_offset: Offset(6),
-        last_offset: Offset(6),
-        ..append
-    };
-    states.record(&append);
+    states.record(&marker(6, 9));
     // If a follower without the marker becomes the leader, the outcome can still change.
     assert_eq!(states.first_unstable_offset(Offset(6)), Some(Offset(5)));
     states.replicated_to(Offset(6));
@@ -202,30 +196,13 @@ fn an_older_batch_is_a_duplicate_only_if_the_log_is_known_to_have_it() {
 fn an_older_batch_is_a_duplicate_only_within_its_transaction() {
     let mut states = ProducerStates::new(Offset(0));
     for sequence in 0..14 {
-        let offset = Offset(2 * i64::from(sequence));
-        let written = ProducerBatch {
-            producer: batch(0, sequence, 1),
-            base_offset: offset,
-            last_offset: offset,
-            max_timestamp: Timestamp(1),
-            now: Timestamp(1),
-            is_transactional: true,
-            marker: None,
-        };
-        states.record(&written);
+        let offset = 2 * i64::from(sequence);
+        states.record(&transactional(batch(0, sequence, 1), offset));
         if sequence == 6 {
-            states.record(&ProducerBatch {
-                marker: Some(Some(0)),
-                base_offset: offset.next(),
-                last_offset: offset.next(),
-                ..written
-            });
+            states.record(&marker(offset + 1, 0));
         }
-        let stored = (0..14).filter(|old| {
-            states
-                .stored_before(&batch(0, *old, 1), true, Timestamp(0))
-                .is_some()
-        });
+        let stored_before = |old| states.stored_before(&batch(0, old, 1), true, Timestamp(0));
+        let stored = (0..14).filter(|old| stored_before(*old).is_some());
         let first = if sequence < 6 { 0 } else { 7 };
         assert_eq!(Vec::from_iter(stored), Vec::from_iter(first..sequence - 4));
     }
@@ -235,31 +212,12 @@ fn an_older_batch_is_a_duplicate_only_within_its_transaction() {
 #[test]
 fn a_batch_is_no_copy_of_one_whose_transaction_has_ended() {
     let mut states = ProducerStates::new(Offset(0));
-    let written = ProducerBatch {
-        producer: batch(0, 0, 3),
-        base_offset: Offset(0),
-        last_offset: Offset(2),
-        max_timestamp: Timestamp(1),
-        now: Timestamp(1),
-        is_transactional: true,
-        marker: None,
-    };
-    states.record(&written);
+    states.record(&transactional(batch(0, 0, 3), 0));
     let again = |states: &ProducerStates| states.check(&batch(0, 0, 3), true, false, Origin::Client);
     assert!(matches!(again(&states), Ok(Verdict::Duplicate(_))));
-    states.record(&ProducerBatch {
-        marker: Some(Some(0)),
-        base_offset: Offset(3),
-        last_offset: Offset(3),
-        ..written
-    });
+    states.record(&marker(3, 0));
     assert_eq!(expected(again(&states)), Some(3));
-    states.record(&ProducerBatch {
-        producer: batch(0, 3, 1),
-        base_offset: Offset(4),
-        last_offset: Offset(4),
-        ..written
-    });
+    states.record(&transactional(batch(0, 3, 1), 4));
     assert_eq!(expected(again(&states)), Some(4));
     let next = states.check(&batch(0, 3, 1), true, false, Origin::Client);
     assert!(matches!(next, Ok(Verdict::Duplicate(_))));
@@ -269,18 +227,7 @@ fn a_batch_is_no_copy_of_one_whose_transaction_has_ended() {
 fn memory_is_bounded() {
     let mut states = ProducerStates::new(Offset(0));
     for id in 0..=PRODUCERS_MAX as i64 {
-        states.record(&ProducerBatch {
-            producer: BatchProducer {
-                id: ProducerId(id),
-                ..batch(0, 0, 1)
-            },
-            base_offset: Offset(id),
-            last_offset: Offset(id),
-            max_timestamp: Timestamp(id),
-            now: Timestamp(id),
-            is_transactional: false,
-            marker: None,
-        });
+        write_as(&mut states, id, id, id);
     }
     assert!(states.len() <= PRODUCERS_MAX);
     assert!(states.get(ProducerId(0)).is_none());
@@ -291,26 +238,11 @@ fn memory_is_bounded() {
 fn a_producer_that_copies_old_records_is_not_the_first_to_be_forgotten() {
     // Otherwise it would lose its sequences between two batches, and a retry would be stored twice.
     let mut states = ProducerStates::new(Offset(0));
-    let mut write_as = |id: i64, stamped: i64, now: i64| {
-        let offset = states.end_offset();
-        states.record(&ProducerBatch {
-            producer: BatchProducer {
-                id: ProducerId(id),
-                ..batch(0, 0, 1)
-            },
-            base_offset: offset,
-            last_offset: offset,
-            max_timestamp: Timestamp(stamped),
-            now: Timestamp(now),
-            is_transactional: false,
-            marker: None,
-        });
-    };
     for id in 0..PRODUCERS_MAX as i64 {
-        write_as(id, 1000 + id, 1000 + id);
+        write_as(&mut states, id, 1000 + id, 1000 + id);
     }
     let now = 1000 + PRODUCERS_MAX as i64;
-    write_as(-7, 1, now); // one too many: a quarter is removed
+    write_as(&mut states, -7, 1, now); // one too many: a quarter is removed
     assert!(states.len() <= PRODUCERS_MAX);
     assert!(states.get(ProducerId(-7)).is_some());
     assert!(states.get(ProducerId(0)).is_none());

@@ -65,6 +65,11 @@ fn answer() -> FetchedPartition {
     }
 }
 
+fn purge((below, id): (i64, u64)) -> Purge {
+    let below = Offset(below);
+    Purge { below, id }
+}
+
 fn tiered(end: i64, fetched: FetchedPartition) -> FetchedPartition {
     let tiered = Some(Tiered {
         end: Offset(end),
@@ -76,10 +81,6 @@ fn tiered(end: i64, fetched: FetchedPartition) -> FetchedPartition {
 /// Breaks in production: each change of the leader makes a large copy begin again, or a copy keeps a deleted key.
 #[test]
 fn a_copy_continues_after_any_purge_of_offsets_that_were_compacted_when_it_began() {
-    let purge = |(below, id)| Purge {
-        below: Offset(below),
-        id,
-    };
     let action = |own: Option<(i64, u64)>, theirs: Option<(i64, u64)>, cleaned| {
         let log = TestLog {
             purge: own.map(purge),
@@ -120,19 +121,15 @@ fn a_copy_continues_after_any_purge_of_offsets_that_were_compacted_when_it_began
 /// Breaks in production: a follower that misses the moment at which its mirror is empty keeps the keys of the old copy.
 #[test]
 fn a_new_copy_of_a_mirror_discards_older_logs_although_they_lack_no_committed_record() {
-    let purge = |below, id| Purge {
-        below: Offset(below),
-        id,
-    };
     let fetched = FetchedPartition {
         high_watermark: Offset(0),
         first_batch: Some((Offset(3), LeaderEpoch(1))),
-        purge: Some(purge(8, 1)),
+        purge: Some(purge((8, 1))),
         ..answer()
     };
-    let starts_over = |purge| {
+    let starts_over = |own: Option<(i64, u64)>| {
         let log = TestLog {
-            purge,
+            purge: own.map(purge),
             ..test_log(0, 3, &[(1, 0)])
         };
         matches!(
@@ -141,7 +138,7 @@ fn a_new_copy_of_a_mirror_discards_older_logs_although_they_lack_no_committed_re
         )
     };
     // The last one has begun with the new copy, and the leader has purged tombstones since.
-    let own = [None, Some(purge(7, 2)), Some(purge(8, 1)), Some(purge(8, 2))];
+    let own = [None, Some((7, 2)), Some((8, 1)), Some((8, 2))];
     assert_eq!(own.map(starts_over), [true, true, false, false]);
 }
 
@@ -160,7 +157,7 @@ fn an_empty_follower_starts_at_the_tiered_end_if_it_can() {
     assert!(!starts(&late, tiered(5, answer())) && !starts(&empty, read_only));
 
     let (now, pause) = (Instant::default(), Duration::from_secs(1));
-    let mut follower = Follower::new(LeaderEpoch(9), pause, FetchPosition::of(&empty));
+    let mut follower = follower_of(&empty, 9);
     follower.handle_tiered_start_failed(now);
     follower.handle_timer(now + pause);
     follower.handle_fetched(now + pause, &tiered(5, answer()), &empty);
@@ -177,23 +174,31 @@ fn a_truncation_below_the_local_start_keeps_the_log_start() {
         local_start: 15,
         ..test_log(0, 20, &[(1, 0)])
     };
-    let action = |fetched| after(&log, &fetched).0.unwrap();
-    assert_eq!(
-        action(tiered(12, diverging(1, 15))),
-        FollowerAction::TruncateTo(Offset(15))
-    );
+    let action = |fetched| after(&log, &fetched).0;
+    assert_eq!(action(tiered(12, diverging(1, 15))), truncation(15));
     assert_eq!(
         action(tiered(12, diverging(1, 10))),
-        FollowerAction::StartAtTieredEnd
+        Some(FollowerAction::StartAtTieredEnd)
     );
-    assert_eq!(action(diverging(1, 10)), FollowerAction::StartOverAt(Offset(0)));
+    assert_eq!(action(diverging(1, 10)), start_over(0));
+}
+
+fn follower_of(log: &TestLog, epoch: i32) -> Follower {
+    Follower::new(LeaderEpoch(epoch), Duration::from_secs(1), FetchPosition::of(log))
 }
 
 fn after(log: &TestLog, fetched: &FetchedPartition) -> (Option<FollowerAction>, FollowerState) {
-    let pause = Duration::from_secs(1);
-    let mut follower = Follower::new(LeaderEpoch(9), pause, FetchPosition::of(log));
+    let mut follower = follower_of(log, 9);
     follower.handle_fetched(Instant::default(), fetched, log);
     (follower.poll_action(), follower.state())
+}
+
+fn truncation(to: i64) -> Option<FollowerAction> {
+    Some(FollowerAction::TruncateTo(Offset(to)))
+}
+
+fn start_over(at: i64) -> Option<FollowerAction> {
+    Some(FollowerAction::StartOverAt(Offset(at)))
 }
 
 fn diverging(epoch: i32, end_offset: i64) -> FetchedPartition {
@@ -226,11 +231,7 @@ fn diverging_logs_are_truncated_to_their_common_records() {
     ];
     for (number, (log, fetched, expected)) in cases.into_iter().enumerate() {
         let (action, state) = after(&log, &fetched);
-        assert_eq!(
-            action,
-            expected.map(|to| FollowerAction::TruncateTo(Offset(to))),
-            "case {number}"
-        );
+        assert_eq!(action, expected.and_then(truncation), "case {number}");
         let is_paused = matches!(state, FollowerState::Paused { .. });
         assert_eq!(is_paused, expected.is_none(), "case {number}: no busy loop");
     }
@@ -244,7 +245,6 @@ fn an_epoch_without_records_is_removed_before_earlier_records_follow() {
         first_batch: Some((Offset(20), LeaderEpoch(epoch))),
         ..answer()
     };
-    let removal = Some(FollowerAction::TruncateTo(Offset(20)));
     let append = Some(FollowerAction::Append {
         high_watermark: Offset(7),
         log_start: Offset(0),
@@ -259,7 +259,7 @@ fn an_epoch_without_records_is_removed_before_earlier_records_follow() {
     assert_eq!(FetchPosition::of(&emptied).last_epoch, LeaderEpoch(5));
     for log in [filled, emptied] {
         for fetched in [batch_of(4), after_gap] {
-            assert_eq!(after(&log, &fetched).0, removal);
+            assert_eq!(after(&log, &fetched).0, truncation(20));
         }
         for fetched in [answer(), batch_of(5), batch_of(6)] {
             assert_eq!(after(&log, &fetched).0, append);
@@ -275,7 +275,7 @@ fn an_epoch_without_records_is_removed_before_earlier_records_follow() {
 fn unsynced_records_are_synced_before_new_ones_are_appended() {
     let mut log = test_log(0, 5, &[(0, 0)]);
     log.durable = 2;
-    let mut follower = Follower::new(LeaderEpoch(1), Duration::from_secs(1), FetchPosition::of(&log));
+    let mut follower = follower_of(&log, 1);
     assert_eq!(follower.position().offset, Offset(2), "only synced records count");
     follower.handle_fetched(Instant::default(), &answer(), &log);
     assert_eq!(follower.poll_action(), Some(FollowerAction::Commit));
@@ -283,10 +283,7 @@ fn unsynced_records_are_synced_before_new_ones_are_appended() {
     log.durable = 5;
     follower.handle_log(&log);
     follower.handle_fetched(Instant::default(), &diverging(0, 2), &log);
-    assert_eq!(
-        follower.poll_action(),
-        Some(FollowerAction::TruncateTo(Offset(2)))
-    );
+    assert_eq!(follower.poll_action(), truncation(2));
 }
 
 /// Breaks in production: a truncation succeeds, but its checkpoint cannot be written. The follower then names an
@@ -295,13 +292,10 @@ fn unsynced_records_are_synced_before_new_ones_are_appended() {
 #[test]
 fn after_a_partial_truncation_it_fetches_from_the_current_log_end() {
     let mut log = test_log(0, 22, &[(4, 0), (5, 20)]);
-    let mut follower = Follower::new(LeaderEpoch(6), Duration::from_secs(1), FetchPosition::of(&log));
+    let mut follower = follower_of(&log, 6);
     let mut now = Instant::default();
     follower.handle_fetched(now, &diverging(4, 25), &log);
-    assert_eq!(
-        follower.poll_action(),
-        Some(FollowerAction::TruncateTo(Offset(20)))
-    );
+    assert_eq!(follower.poll_action(), truncation(20));
     log = test_log(0, 20, &[(4, 0)]);
     follower.handle_failed(now);
     now += Duration::from_secs(1);
@@ -324,18 +318,9 @@ fn an_out_of_range_offset_truncates_or_restarts_the_log() {
         ..answer()
     };
     let log = test_log(3, 20, &[(1, 3)]);
-    assert_eq!(
-        after(&log, &out_of_range(50, 60)).0,
-        Some(FollowerAction::StartOverAt(Offset(50)))
-    );
-    assert_eq!(
-        after(&log, &out_of_range(0, 12)).0,
-        Some(FollowerAction::TruncateTo(Offset(12)))
-    );
-    assert_eq!(
-        after(&log, &out_of_range(0, 1)).0,
-        Some(FollowerAction::StartOverAt(Offset(1)))
-    );
+    assert_eq!(after(&log, &out_of_range(50, 60)).0, start_over(50));
+    assert_eq!(after(&log, &out_of_range(0, 12)).0, truncation(12));
+    assert_eq!(after(&log, &out_of_range(0, 1)).0, start_over(1));
     assert_eq!(after(&log, &out_of_range(-1, -1)).0, None);
 }
 
@@ -373,7 +358,7 @@ fn an_empty_log_starts_over_at_a_batch_that_begins_before_it() {
 fn an_error_causes_a_pause_that_a_new_epoch_ends() {
     let log = test_log(0, 5, &[(1, 0)]);
     let now = Instant::default();
-    let mut follower = Follower::new(LeaderEpoch(9), Duration::from_secs(1), FetchPosition::of(&log));
+    let mut follower = follower_of(&log, 9);
     let refused = FetchedPartition {
         refusal: Some(Refusal::NotLeader),
         ..answer()

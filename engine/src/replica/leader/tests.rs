@@ -33,16 +33,22 @@ fn state(partition_epoch: i32, isr: &[i32]) -> PartitionState {
     }
 }
 
+/// The state of a topic with `min.insync.replicas=2`.
+fn needing_two(partition_epoch: i32, isr: &[i32]) -> PartitionState {
+    PartitionState {
+        min_insync: 2,
+        ..state(partition_epoch, isr)
+    }
+}
+
+/// Broker 1 begins its epoch at `end`, where its log ends.
+fn elected(state: PartitionState, end: i64, high_watermark: i64) -> Leader {
+    let (log, high_watermark) = (ends(end, end), Offset(high_watermark));
+    Leader::new(at(0), BrokerId(1), LAG, state, log.end, log, high_watermark)
+}
+
 fn leader(isr: &[i32]) -> Leader {
-    Leader::new(
-        at(0),
-        BrokerId(1),
-        LAG,
-        state(0, isr),
-        Offset(0),
-        ends(0, 0),
-        Offset(0),
-    )
+    elected(state(0, isr), 0, 0)
 }
 
 fn fetch(id: i32, offset: i64) -> FollowerFetch {
@@ -141,21 +147,13 @@ fn requested_isr_members_count_until_new_metadata() {
 #[test]
 fn nothing_is_committed_below_min_insync_replicas() {
     let mut leader = leader(&[1]);
-    let under = PartitionState {
-        min_insync: 2,
-        ..state(1, &[1])
-    };
-    leader.handle_state(at(0), ends(0, 0), under);
+    leader.handle_state(at(0), ends(0, 0), needing_two(1, &[1]));
     leader.handle_append(at(1), ends(0, 10));
     leader.handle_durable(at(1), ends(10, 10));
     assert_eq!(actions(&mut leader), "");
     leader.handle_fetch(at(2), ends(10, 10), fetch(2, 10));
     assert_eq!(actions(&mut leader), "alter 1 1@101 2@102\n");
-    let back = PartitionState {
-        min_insync: 2,
-        ..state(2, &[1, 2])
-    };
-    leader.handle_state(at(3), ends(10, 10), back);
+    leader.handle_state(at(3), ends(10, 10), needing_two(2, &[1, 2]));
     assert_eq!(actions(&mut leader), "hw 10\n");
 }
 
@@ -194,12 +192,9 @@ fn a_follower_that_keeps_up_under_load_stays_in_the_isr() {
     let mut now = 0;
     for step in 1..100 {
         now += 1000;
-        leader.handle_append(at(now), ends(step * 10, step * 10 + 5));
-        leader.handle_fetch(
-            at(now),
-            ends(step * 10, step * 10 + 5),
-            fetch(2, (step - 1) * 10 + 5),
-        );
+        let log = ends(step * 10, step * 10 + 5);
+        leader.handle_append(at(now), log);
+        leader.handle_fetch(at(now), log, fetch(2, (step - 1) * 10 + 5));
     }
     leader.handle_timer(at(now), ends(990, 995));
     assert!(!actions(&mut leader).contains("alter"));
@@ -236,28 +231,9 @@ fn only_an_active_broker_with_its_current_epoch_joins_the_isr() {
 /// the high watermark, but has not reached the start of the leader epoch.
 #[test]
 fn a_follower_below_the_epoch_start_does_not_join_the_isr() {
-    let mut leader = Leader::new(
-        at(0),
-        BrokerId(1),
-        LAG,
-        state(0, &[1]),
-        Offset(8),
-        ends(8, 8),
-        Offset(3),
-    );
+    let mut leader = elected(state(0, &[1]), 8, 3);
     assert_eq!(actions(&mut leader), "hw 8\n");
-    let mut other = Leader::new(
-        at(0),
-        BrokerId(1),
-        LAG,
-        PartitionState {
-            min_insync: 2,
-            ..state(0, &[1])
-        },
-        Offset(8),
-        ends(8, 8),
-        Offset(3),
-    );
+    let mut other = elected(needing_two(0, &[1]), 8, 3);
     other.handle_fetch(at(1), ends(8, 8), fetch(2, 5));
     assert_eq!(actions(&mut other), "");
     other.handle_fetch(at(1), ends(8, 8), fetch(2, 8));
@@ -288,22 +264,11 @@ fn the_low_watermark_ignores_inactive_replicas() {
         start: Offset(5),
         ..ends(10, 10)
     };
-    leader.handle_fetch(
-        at(1),
-        log,
-        FollowerFetch {
-            log_start: Offset(5),
-            ..fetch(2, 10)
-        },
-    );
-    leader.handle_fetch(
-        at(1),
-        log,
-        FollowerFetch {
-            log_start: Offset(2),
-            ..fetch(3, 10)
-        },
-    );
+    for (id, log_start) in [(2, 5), (3, 2)] {
+        let mut fetch = fetch(id, 10);
+        fetch.log_start = Offset(log_start);
+        leader.handle_fetch(at(1), log, fetch);
+    }
     assert_eq!(leader.low_watermark(), Offset(2));
     let mut fenced = state(0, &[1, 2, 3]);
     fenced.replicas[2].is_active = false;
@@ -366,14 +331,7 @@ fn a_follower_that_has_left_the_isr_must_fetch_again() {
     let mut leader = leader(&[1, 2]);
     leader.handle_fetch(at(1), ends(0, 0), fetch(2, 0));
     leader.handle_append(at(2), ends(0, 5));
-    leader.handle_state(
-        at(3),
-        ends(5, 5),
-        PartitionState {
-            min_insync: 2,
-            ..state(1, &[1])
-        },
-    );
+    leader.handle_state(at(3), ends(5, 5), needing_two(1, &[1]));
     assert_eq!(actions(&mut leader), "");
     leader.handle_fetch(at(4), ends(5, 5), fetch(2, 0));
     assert_eq!(actions(&mut leader), "alter 1 1@101 2@102\n");

@@ -165,8 +165,7 @@ fn stream_outlasts_its_window() {
         world.produce_synced(0);
         for id in followers {
             world.stream(id);
-            let log = &world.brokers[id].log;
-            world.sync_records(id, log.records.len() - log.durable);
+            world.sync_records(id, world.brokers[id].log.unsynced());
             world.stream(id);
         }
     }

@@ -97,7 +97,7 @@ impl World {
                 Announcement::Restart
             }
         };
-        let undurable_bytes = (broker.log.records.len() - broker.log.durable) as u64;
+        let undurable_bytes = broker.log.unsynced() as u64;
         if announcement == Announcement::Nothing && !link.window.is_grant_due(undurable_bytes) {
             return;
         }
@@ -163,8 +163,7 @@ impl World {
         if let (Role::Follower(follower), Some(announced)) = (&broker.role, link.announced)
             && announced.accepts(follower, number)
         {
-            self.streamed +=
-                usize::from(!answer.records.is_empty() && broker.log.durable < broker.log.records.len());
+            self.streamed += usize::from(!answer.records.is_empty() && broker.log.unsynced() > 0);
             self.handle_answer(id, answer);
         }
     }
