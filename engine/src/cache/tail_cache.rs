@@ -459,50 +459,45 @@ mod tests {
     fn tail(count: i64) -> TailCache {
         let mut tail = TailCache::new(1000);
         for number in 0..count {
-            let base = 100 + number * 5;
+            let (base, position) = (100 + number * 5, 1000 + number as u64 * 10);
             let bytes = Bytes::from(vec![number as u8; 10]);
-            tail.push(
-                Offset(base),
-                Offset(base + 5),
-                0,
-                1000 + number as u64 * 10,
-                bytes,
-            );
+            tail.push(Offset(base), Offset(base + 5), 0, position, bytes);
         }
         tail
     }
 
-    fn span(from: Offset, max_bytes: u32, below: Offset, at_least_one: bool) -> Span {
-        Span {
-            from,
+    /// The bytes and the next offset of a read. `None` if it begins before the tail.
+    fn read(
+        tail: &TailCache,
+        from: i64,
+        max_bytes: u32,
+        below: i64,
+        at_least_one: bool,
+    ) -> Option<(u32, i64)> {
+        let slice = tail.slice(&Span {
+            from: Offset(from),
             max_bytes,
-            below,
+            below: Offset(below),
             at_least_one,
-        }
+        })?;
+        assert_eq!(
+            10 * slice.pieces.len() as u32,
+            slice.bytes,
+            "one piece for each batch"
+        );
+        Some((slice.bytes, slice.next_offset.0))
     }
 
     #[test]
     fn a_reader_gets_whole_batches_below_its_bound() {
         // If a batch reaches beyond the high watermark, some of its records may still be truncated.
         let tail = tail(4);
-        assert!(tail.slice(&span(Offset(99), 100, Offset(120), true)).is_none());
-        let all = tail.slice(&span(Offset(100), 100, Offset(120), true)).unwrap();
-        assert_eq!(
-            (all.bytes, all.next_offset, all.pieces.len()),
-            (40, Offset(120), 4)
-        );
-        let bound = tail.slice(&span(Offset(107), 100, Offset(113), true)).unwrap();
-        assert_eq!((bound.bytes, bound.next_offset), (10, Offset(110)));
-        let small = tail.slice(&span(Offset(110), 5, Offset(120), true)).unwrap();
-        assert_eq!((small.bytes, small.next_offset), (10, Offset(115)));
-        let none = tail.slice(&span(Offset(110), 5, Offset(120), false)).unwrap();
-        assert_eq!((none.bytes, none.next_offset), (0, Offset(110)));
-        assert_eq!(
-            tail.slice(&span(Offset(120), 5, Offset(120), true))
-                .unwrap()
-                .bytes,
-            0
-        );
+        assert_eq!(read(&tail, 99, 100, 120, true), None);
+        assert_eq!(read(&tail, 100, 100, 120, true), Some((40, 120)));
+        assert_eq!(read(&tail, 107, 100, 113, true), Some((10, 110)));
+        assert_eq!(read(&tail, 110, 5, 120, true), Some((10, 115)));
+        assert_eq!(read(&tail, 110, 5, 120, false), Some((0, 110)));
+        assert_eq!(read(&tail, 120, 5, 120, true), Some((0, 120)));
     }
 
     #[test]
@@ -549,17 +544,12 @@ mod tests {
         tail.note_written(20);
         assert_eq!(tail.first_unwritten_offset(), Some(Offset(110)));
         tail.clear_written();
-        assert!(tail.slice(&span(Offset(109), 100, Offset(120), true)).is_none());
-        assert_eq!(
-            tail.slice(&span(Offset(110), 100, Offset(120), true))
-                .unwrap()
-                .bytes,
-            20
-        );
+        assert_eq!(read(&tail, 109, 100, 120, true), None);
+        assert_eq!(read(&tail, 110, 100, 120, true), Some((20, 120)));
         tail.note_written(20);
         assert_eq!((tail.unwritten_bytes(), tail.first_unwritten_offset()), (0, None));
         tail.clear_written();
-        assert!(tail.slice(&span(Offset(120), 100, Offset(120), true)).is_none());
+        assert_eq!(read(&tail, 120, 100, 120, true), None);
         assert_eq!(tail.written(), 1040);
     }
 }

@@ -103,11 +103,8 @@ mod tests {
         }
         let measure = |size_units, reusable_units| {
             let mut usage = PartitionUsage::default();
-            usage.add(
-                home.path(),
-                disk::usage(home.path()).unwrap().device,
-                size_units * UNIT,
-            );
+            let device = disk::usage(home.path()).unwrap().device;
+            usage.add(home.path(), device, size_units * UNIT);
             let (deleted, spares) = usage.deleted_and_spares(reusable_units * UNIT);
             let all = [
                 usage.batches,

@@ -282,13 +282,8 @@ mod tests {
 
         /// The connection sends until eight of its batches wait.
         fn flood(&mut self, connection: u64, bytes: u64) {
-            while self
-                .waiting
-                .iter()
-                .filter(|(ticket, _)| ticket.connection == connection)
-                .count()
-                < 8
-            {
+            let is_own = |(ticket, _): &&(Ticket, u64)| ticket.connection == connection;
+            while self.waiting.iter().filter(is_own).count() < 8 {
                 self.offer(connection, bytes);
             }
         }

@@ -79,18 +79,10 @@ mod tests {
     use reactor::sim::{self, Halt, HaltAfter, Outcome, SimConfig, SimDisk};
 
     use super::*;
-    use crate::format::{FileName, Suffix, transaction_index};
+    use crate::format::transaction_index::{self, test_entry as entry};
     use crate::segment::write_whole;
-    use types::ProducerId;
 
-    fn entry(producer: i64, first: i64, last: i64) -> AbortedTransaction {
-        AbortedTransaction {
-            producer_id: ProducerId(producer),
-            first_offset: Offset(first),
-            last_offset: Offset(last),
-            last_stable_offset: Offset(last + 1),
-        }
-    }
+    const PATH: &str = "/log-0/00000000000000000000.txnindex";
 
     /// Runs `f` in a directory on a simulated disk, as one life of a process.
     fn live<T>(
@@ -112,11 +104,8 @@ mod tests {
         let outcome = live(&disk, 0, None, |dir| {
             disk::create_dir_all(dir).unwrap();
             disk::sync_dir(Path::new("/")).unwrap();
-            let name = FileName::new(Offset(0), FileKind::TransactionIndex, Suffix::Live);
-            write_whole(&name.in_dir(dir), &bytes)
-                .unwrap()
-                .sync_data_blocking()
-                .unwrap();
+            let file = write_whole(Path::new(PATH), &bytes).unwrap();
+            file.sync_data_blocking().unwrap();
             disk::sync_dir(dir).unwrap();
         });
         assert_eq!(outcome, Outcome::Done(()));
@@ -128,7 +117,7 @@ mod tests {
         // The process was killed before its sync, and the next one took the file for complete. The recovery point
         // advanced, and power failed. Consumers with `read_committed` then got aborted records.
         let disk = made(&[]);
-        let path = Path::new("/log-0/00000000000000000000.txnindex");
+        let path = Path::new(PATH);
         let grown = live(&disk, 0, None, |_| {
             let file = File::open(path, OpenMode::ReadWrite).unwrap();
             file.write_all_at(&encode(&[entry(1, 0, 5)]), 0).unwrap();
@@ -153,7 +142,7 @@ mod tests {
             live(&disk, seed, halt, |dir| {
                 restore(dir, Offset(0), Offset(6), &[entry(2, 3, 9)]).is_ok()
             });
-            let stored = disk.durable(Path::new("/log-0/00000000000000000000.txnindex"));
+            let stored = disk.durable(Path::new(PATH));
             let mut found = Vec::new();
             let _may_be_torn = parse_into(&mut found, &stored.unwrap());
             assert_eq!(
@@ -167,7 +156,7 @@ mod tests {
     #[test]
     fn a_start_writes_again_what_a_crash_lost() {
         let dir = tempfile::tempdir().unwrap();
-        let path = FileName::new(Offset(0), FileKind::TransactionIndex, Suffix::Live).in_dir(dir.path());
+        let path = FileKind::TransactionIndex.path(dir.path(), Offset(0));
         std::fs::write(&path, [encode(&[entry(1, 0, 5)]), vec![0; 7]].concat()).unwrap();
         assert!(restore(dir.path(), Offset(0), Offset(6), &[entry(2, 3, 9)]).unwrap());
         assert_eq!(

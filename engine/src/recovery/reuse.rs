@@ -88,13 +88,13 @@ mod tests {
     use super::*;
     use types::Offset;
 
-    /// Breaks in production: the way back from Kafka cuts off what Kafka has appended.
     const LENGTH: ReusedLength = ReusedLength {
         base_offset: Offset(0x0102),
         life: 3,
         bytes: 0x0405,
     };
 
+    /// Breaks in production: the way back from Kafka cuts off what Kafka has appended.
     #[test]
     fn a_length_that_another_broker_has_ignored_cuts_nothing() {
         for (is_clean, has_later, expected) in

@@ -91,13 +91,11 @@ mod tests {
         let kafkas = "#\n#Sat Jan 01 00:00:00 UTC 2022\nnode.id=3\ndirectory.id=tYXL0OYvQcmhR9RdsHX0sg\nversion=1\ncluster.id=a\\=b\n";
         let parsed = MetaProperties::parse(kafkas.as_bytes()).unwrap();
         assert_eq!((parsed.node_id, parsed.cluster_id.as_str()), (3, "a=b"));
+        let error = |text: &str| MetaProperties::parse(text.as_bytes()).unwrap_err();
+        assert_eq!(error("version=0\nbroker.id=1\n"), MetaPropertiesError::ZooKeeper);
         assert_eq!(
-            MetaProperties::parse(b"version=0\nbroker.id=1\n"),
-            Err(MetaPropertiesError::ZooKeeper)
-        );
-        assert_eq!(
-            MetaProperties::parse(b"version=2\nnode.id=1\n"),
-            Err(MetaPropertiesError::Version("2".to_owned()))
+            error("version=2\nnode.id=1\n"),
+            MetaPropertiesError::Version("2".to_owned())
         );
         assert!(MetaProperties::parse(b"version=1\ncluster.id=x\nnode.id=y\n").is_err());
     }

@@ -214,13 +214,7 @@ mod tests {
         assert!(epochs.truncate_from_end(Offset(20)));
         assert!(!epochs.truncate_from_end(Offset(20)));
         assert!(epochs.truncate_from_start(Offset(15)));
-        assert_eq!(
-            epochs.entries(),
-            [EpochEntry {
-                epoch: LeaderEpoch(2),
-                start_offset: Offset(15)
-            }]
-        );
+        assert_eq!(epochs, cache(&[(2, 15)]));
         assert!(!epochs.truncate_from_start(Offset(15)));
         assert_eq!(epochs.epoch_of(Offset(14)), None);
         assert_eq!(epochs.epoch_of(Offset(99)), Some(LeaderEpoch(2)));

@@ -69,35 +69,20 @@ mod tests {
         // If a topic id were read back differently, the broker would take the partition for a stray and delete it.
         let one = Uuid::from_u128(1);
         assert_eq!(to_base64(one), "AAAAAAAAAAAAAAAAAAAAAQ");
-        for id in [
-            Uuid::nil(),
-            one,
-            Uuid::max(),
-            Uuid::from_u128(0xf12f_d777_8ac3_433a_b86c_1005_7f25_7da4),
-        ] {
+        let kafkas = Uuid::from_u128(0xf12f_d777_8ac3_433a_b86c_1005_7f25_7da4);
+        for id in [Uuid::nil(), one, Uuid::max(), kafkas] {
             assert_eq!(from_base64(&to_base64(id)), Some(id));
             assert_eq!(parse(encode(id).as_bytes()), Ok(id));
         }
-        assert_eq!(
-            to_base64(Uuid::from_u128(0xf12f_d777_8ac3_433a_b86c_1005_7f25_7da4)),
-            "8S_Xd4rDQzq4bBAFfyV9pA"
-        );
+        assert_eq!(to_base64(kafkas), "8S_Xd4rDQzq4bBAFfyV9pA");
     }
 
     #[test]
     fn damage_is_named() {
-        assert_eq!(
-            parse(b"version: 0\n"),
-            Err(PartitionMetadataError::Missing("topic_id"))
-        );
-        assert!(matches!(
-            parse(b"version: 1\ntopic_id: x"),
-            Err(PartitionMetadataError::Version(_))
-        ));
-        assert!(matches!(
-            parse(b"version: 0\ntopic_id: x"),
-            Err(PartitionMetadataError::TopicId(_))
-        ));
+        use PartitionMetadataError::{Missing, TopicId, Version};
+        assert_eq!(parse(b"version: 0\n"), Err(Missing("topic_id")));
+        assert!(matches!(parse(b"version: 1\ntopic_id: x"), Err(Version(_))));
+        assert!(matches!(parse(b"version: 0\ntopic_id: x"), Err(TopicId(_))));
         assert_eq!(from_base64("AAAAAAAAAAAAAAAAAAAAA_"), None);
     }
 }

@@ -267,34 +267,21 @@ mod tests {
         let mut log = builder.build().unwrap().to_vec();
         assert_eq!(check_segment(&log, start(0)).damage, None);
         *log.last_mut().unwrap() ^= 1;
-        assert!(matches!(
-            check_segment(&log, start(0)).damage,
-            Some(DamageAt {
-                position: 0,
-                damage: Damage::Crc { .. }
-            })
-        ));
+        let found = check_segment(&log, start(0)).damage.unwrap();
+        assert!(matches!((found.position, found.damage), (0, Damage::Crc { .. })));
     }
 
     #[test]
     fn offsets_and_epochs_only_grow() {
         let mut falls = [batch(0, 2, 3), batch(2, 2, 3)].concat();
         let second = falls.len() / 2;
-        assign(&mut falls[second..], Offset(1), LeaderEpoch(3));
-        assert!(matches!(
-            check_segment(&falls, start(0)).damage.map(|at| at.damage),
-            Some(Damage::OffsetFalls { .. })
-        ));
-        assign(&mut falls[second..], Offset(2), LeaderEpoch(2));
-        assert!(matches!(
-            check_segment(&falls, start(0)).damage.map(|at| at.damage),
-            Some(Damage::EpochFalls { .. })
-        ));
-        assign(&mut falls[second..], Offset(i64::from(i32::MAX)), LeaderEpoch(3));
-        assert!(matches!(
-            check_segment(&falls, start(0)).damage.map(|at| at.damage),
-            Some(Damage::OffsetRange { .. })
-        ));
+        let mut damage = |base: i32, epoch| {
+            assign(&mut falls[second..], Offset(base.into()), LeaderEpoch(epoch));
+            check_segment(&falls, start(0)).damage.map(|at| at.damage)
+        };
+        assert!(matches!(damage(1, 3), Some(Damage::OffsetFalls { .. })));
+        assert!(matches!(damage(2, 2), Some(Damage::EpochFalls { .. })));
+        assert!(matches!(damage(i32::MAX, 3), Some(Damage::OffsetRange { .. })));
         assert_eq!(check_segment(&[0; 4096], start(0)).valid_bytes, 0);
     }
 }

@@ -219,25 +219,12 @@ mod tests {
         let bytes = built.encode();
         assert_eq!(bytes, [0, 0, 0, 1, 0, 0, 0, 10, 0, 0, 0, 5, 0, 0, 0, 20]);
         assert_eq!(OffsetIndex::parse(&bytes, 21), Ok(built));
-        assert_eq!(
-            OffsetIndex::parse(&bytes, 20),
-            Err(IndexDamage::Range { index: 1 })
-        );
-        assert_eq!(
-            OffsetIndex::parse(&bytes[..15], 99),
-            Err(IndexDamage::Length {
-                bytes: 15,
-                entry_bytes: 8
-            })
-        );
-        assert_eq!(
-            OffsetIndex::parse(&[0; 16], 99),
-            Err(IndexDamage::Order { index: 1 })
-        );
-        assert_eq!(
-            OffsetIndex::parse(&[0xff; 8], 99),
-            Err(IndexDamage::Range { index: 0 })
-        );
+        let damage = |bytes: &[u8], segment_bytes| OffsetIndex::parse(bytes, segment_bytes).unwrap_err();
+        assert_eq!(damage(&bytes, 20), IndexDamage::Range { index: 1 });
+        assert_eq!(damage(&[0; 16], 99), IndexDamage::Order { index: 1 });
+        assert_eq!(damage(&[0xff; 8], 99), IndexDamage::Range { index: 0 });
+        let (torn, bytes, entry_bytes) = (&bytes[..15], 15, 8);
+        assert_eq!(damage(torn, 99), IndexDamage::Length { bytes, entry_bytes });
     }
 
     #[test]

@@ -165,17 +165,10 @@ mod tests {
 
     #[test]
     fn damage_is_named() {
-        assert_eq!(
-            TimeIndex::parse(&[0; 11]),
-            Err(IndexDamage::Length {
-                bytes: 11,
-                entry_bytes: 12
-            })
-        );
-        assert_eq!(TimeIndex::parse(&[0; 24]), Err(IndexDamage::Order { index: 1 }));
-        assert_eq!(
-            TimeIndex::parse(&[0xff; 12]),
-            Err(IndexDamage::Range { index: 0 })
-        );
+        let damage = |bytes: &[u8]| TimeIndex::parse(bytes).unwrap_err();
+        let (bytes, entry_bytes) = (11, 12);
+        assert_eq!(damage(&[0; 11]), IndexDamage::Length { bytes, entry_bytes });
+        assert_eq!(damage(&[0; 24]), IndexDamage::Order { index: 1 });
+        assert_eq!(damage(&[0xff; 12]), IndexDamage::Range { index: 0 });
     }
 }

@@ -178,18 +178,21 @@ pub(crate) fn coordinator_epoch(batch: &Batch<'_>) -> Option<i32> {
     Some(EndTransactionMarker::parse(record.value?).ok()?.coordinator_epoch)
 }
 
+/// A transaction whose marker leaves no other one open.
+#[cfg(test)]
+pub(crate) fn test_entry(producer: i64, first: i64, last: i64) -> AbortedTransaction {
+    AbortedTransaction {
+        producer_id: ProducerId(producer),
+        first_offset: Offset(first),
+        last_offset: Offset(last),
+        last_stable_offset: Offset(last + 1),
+    }
+}
+
 #[cfg(test)]
 mod tests {
+    use super::test_entry as entry;
     use super::*;
-
-    fn entry(producer: i64, first: i64, last: i64) -> AbortedTransaction {
-        AbortedTransaction {
-            producer_id: ProducerId(producer),
-            first_offset: Offset(first),
-            last_offset: Offset(last),
-            last_stable_offset: Offset(last + 1),
-        }
-    }
 
     #[test]
     fn the_file_is_kafkas() {

@@ -400,13 +400,8 @@ mod tests {
         };
         let mut frame = vec![0; header.frame_bytes() as usize];
         header.write(frame.first_chunk_mut().unwrap());
-        let entry = EntryHeader {
-            kind: EntryKind::Batch,
-            partition: TopicIdPartition::new(Uuid::from_u128(5), PartitionId(0)),
-            offset: Offset(sequence as i64),
-            body_bytes: body as u32,
-            gap: 0,
-        };
+        let partition = TopicIdPartition::new(Uuid::from_u128(5), PartitionId(0));
+        let entry = EntryHeader::new(EntryKind::Batch, partition, Offset(sequence as i64), body);
         write_entry_header(&mut frame[FRAME_HEADER_BYTES..], &entry);
         frame[FRAME_HEADER_BYTES + ENTRY_HEADER_BYTES..][..body].fill(0xab);
         FrameHeader::seal(&mut frame);
@@ -434,6 +429,13 @@ mod tests {
         let scan = scan(bytes).unwrap();
         let sequences = scan.frames.iter().map(|frame| frame.header.sequence).collect();
         (sequences, scan.end)
+    }
+
+    fn torn(end: &ScanEnd) -> Option<(u64, &FormatError)> {
+        match end {
+            ScanEnd::Torn { position, error } => Some((*position, error)),
+            _ => None,
+        }
     }
 
     fn later(bytes: &[u8], position: u64, above: u64) -> Option<u64> {
@@ -482,36 +484,17 @@ mod tests {
         bytes[4096..8192].copy_from_slice(&frame(ID, 50, 0));
         let (sequences, end) = told(&bytes);
         assert_eq!(sequences, [50]);
-        assert!(matches!(
-            end,
-            ScanEnd::Torn {
-                position: 8192,
-                error: FormatError::Magic { .. }
-            }
-        ));
+        assert!(matches!(torn(&end), Some((8192, FormatError::Magic { .. }))));
     }
 
     #[test]
     fn a_torn_frame_ends_the_journal_unless_more_follows() {
-        let mut bytes = file(
-            8,
-            &[
-                frame(ID, 1, 0),
-                frame(ID, 2, 5000),
-                frame(ID, 3, 0),
-                frame(ID, 4, 0),
-            ],
-        );
+        let frames = [(1, 0), (2, 5000), (3, 0), (4, 0)].map(|(sequence, body)| frame(ID, sequence, body));
+        let mut bytes = file(8, &frames);
         bytes[8192 + 4096] ^= 1;
         let (sequences, end) = told(&bytes);
         assert_eq!(sequences, [1]);
-        assert!(matches!(
-            end,
-            ScanEnd::Torn {
-                position: 8192,
-                error: FormatError::Crc { .. }
-            }
-        ));
+        assert!(matches!(torn(&end), Some((8192, FormatError::Crc { .. }))));
         assert_eq!(later(&bytes, end.position(), 1), Some(4));
         assert_eq!(later(&bytes, end.position(), 4), None);
         let alone = file(8, &[frame(ID, 1, 0), frame(ID, 0, 0)]);

@@ -179,13 +179,8 @@ mod tests {
     use types::{Offset, PartitionId, TopicIdPartition};
 
     fn header(body: &[u8]) -> EntryHeader {
-        EntryHeader {
-            kind: EntryKind::Batch,
-            partition: TopicIdPartition::new(Uuid::from_u128(7), PartitionId(1)),
-            offset: Offset(body.len() as i64),
-            body_bytes: body.len() as u32,
-            gap: 0,
-        }
+        let partition = TopicIdPartition::new(Uuid::from_u128(7), PartitionId(1));
+        EntryHeader::new(EntryKind::Batch, partition, Offset(body.len() as i64), body.len())
     }
 
     /// Breaks in production: a replay finds the batches of a log in another order, or misses the padding behind a large one.

@@ -104,6 +104,7 @@ mod tests {
 
     use super::*;
     use crate::batch::{BatchBuilder, EndTransactionMarker};
+    use crate::format::transaction_index::test_entry as aborted;
     use types::{ProducerEpoch, Sequence, Timestamp};
 
     fn records(offset: i64, producer: i64) -> BytesMut {
@@ -124,41 +125,18 @@ mod tests {
         builder.build().unwrap()
     }
 
-    fn aborted(producer: i64, first: i64, last: i64) -> AbortedTransaction {
-        AbortedTransaction {
-            producer_id: ProducerId(producer),
-            first_offset: Offset(first),
-            last_offset: Offset(last),
-            last_stable_offset: Offset(last + 1),
-        }
-    }
-
     #[test]
     fn aborted_and_committed_transactions_of_one_producer_are_told_apart() {
         // If a committed transaction counted as aborted, its records would be lost.
         let mut transactions = Transactions::default();
         transactions.add([aborted(7, 2, 3), aborted(7, 2, 3)]);
-        let is_aborted = |transactions: &mut Transactions, bytes: &[u8]| {
-            transactions.is_aborted(&Batch::only(bytes).unwrap())
-        };
-        let is_superfluous = |transactions: &mut Transactions, bytes: &[u8]| {
-            transactions.is_superfluous(&Batch::only(bytes).unwrap())
-        };
-        assert!(!is_aborted(&mut transactions, &records(0, 7)));
-        assert!(!is_superfluous(
-            &mut transactions,
-            &end(1, 7, ControlRecordType::Commit)
-        ));
-        assert!(is_aborted(&mut transactions, &records(2, 7)));
-        assert!(!is_superfluous(
-            &mut transactions,
-            &end(3, 7, ControlRecordType::Abort)
-        ));
-        assert!(!is_aborted(&mut transactions, &records(4, 7)));
-        assert!(!is_superfluous(
-            &mut transactions,
-            &end(5, 7, ControlRecordType::Commit)
-        ));
+        use ControlRecordType::{Abort, Commit};
+        for (offset, kind) in [(0, Commit), (2, Abort), (4, Commit)] {
+            let (batch, marker) = (records(offset, 7), end(offset + 1, 7, kind));
+            let is_aborted = transactions.is_aborted(&Batch::only(&batch).unwrap());
+            assert_eq!(is_aborted, kind == Abort, "offset {offset}");
+            assert!(!transactions.is_superfluous(&Batch::only(&marker).unwrap()));
+        }
         assert_eq!(transactions.take_index(), [aborted(7, 2, 3)]);
         assert!(transactions.take_index().is_empty());
     }

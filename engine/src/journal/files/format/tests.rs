@@ -83,16 +83,14 @@ fn a_newer_version_is_not_taken_for_damage() {
         block[8..12].copy_from_slice(&crc.to_le_bytes());
         FileHeader::parse(&block)
     };
-    assert_eq!(
-        sealed(2, FILE.file_bytes),
-        Err(FormatError::NewerVersion { found: 2 })
-    );
-    assert_eq!(
-        sealed(0, FILE.file_bytes),
-        Err(FormatError::UnknownVersion { found: 0 })
-    );
-    assert_eq!(sealed(1, 4096), Err(FormatError::FileBytes { found: 4096 }));
-    assert_eq!(sealed(1, 8193), Err(FormatError::FileBytes { found: 8193 }));
+    for (version, file_bytes, error) in [
+        (2, FILE.file_bytes, FormatError::NewerVersion { found: 2 }),
+        (0, FILE.file_bytes, FormatError::UnknownVersion { found: 0 }),
+        (1, 4096, FormatError::FileBytes { found: 4096 }),
+        (1, 8193, FormatError::FileBytes { found: 8193 }),
+    ] {
+        assert_eq!(sealed(version, file_bytes), Err(error));
+    }
 }
 
 #[test]
@@ -159,18 +157,12 @@ fn entries_stay_inside_the_payload_whatever_it_says() {
     let mut long = payload.clone();
     long[second + 32..second + 36].copy_from_slice(&u32::MAX.to_le_bytes());
     assert_eq!(entries(&long).count(), 2);
-    assert!(
-        matches!(
-            last_error(&long),
-            FormatError::EntryCut {
-                position: 48,
-                found: 48,
-                ..
-            }
-        ),
-        "{}",
-        last_error(&long)
-    );
+    let expected = FormatError::EntryCut {
+        position: 48,
+        expected: (1 << 32) + 40,
+        found: 48,
+    };
+    assert_eq!(last_error(&long), expected);
     let mut kind = payload.clone();
     kind[second] = 4;
     assert_eq!(
