@@ -472,10 +472,8 @@ mod tests {
     /// Breaks in production: each deployment reads the disk, or the cache grows for a replica that was moved away.
     #[test]
     fn only_a_consumer_that_has_caught_up_is_expected_back() {
-        let (consumer, replica) = (
-            ReaderId::of(&Arc::default()),
-            ReaderId::transient(&Arc::default()),
-        );
+        let consumer = ReaderId::of(&Arc::default());
+        let replica = ReaderId::transient(&Arc::default());
         for (reader, lag, at_once, later) in [
             (&consumer, 0, Some(Claim::Backlog), Some(Claim::Backlog)),
             (&consumer, 60, Some(Claim::Next), None),

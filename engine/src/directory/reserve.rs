@@ -15,10 +15,8 @@ const RESERVED_PER_SHARD_BYTES_MIN: u64 = 2 << 20;
 /// in the journal, which shrinks to an eighth.
 pub fn reserved_bytes(disk_bytes: u64, shard_count: usize) -> u64 {
     let shard_count = shard_count as u64;
-    let (least, most) = (
-        shard_count * RESERVED_PER_SHARD_BYTES_MIN,
-        shard_count * RESERVED_PER_SHARD_BYTES,
-    );
+    let least = shard_count * RESERVED_PER_SHARD_BYTES_MIN;
+    let most = shard_count * RESERVED_PER_SHARD_BYTES;
     RESERVED_BYTES + (disk_bytes / 4).clamp(least, most)
 }
 

@@ -56,11 +56,9 @@ pub(crate) struct State {
 impl State {
     pub(super) fn assert_invariants(&self) {
         let (start, high_watermark) = (self.offsets.log_start(), self.offsets.high_watermark());
-        let (stable, end, synced) = (
-            self.last_stable_offset(),
-            self.end_offset(),
-            self.flush.recovery_point(),
-        );
+        let stable = self.last_stable_offset();
+        let end = self.end_offset();
+        let synced = self.flush.recovery_point();
         assert!(
             [start, stable, high_watermark, end].is_sorted() && synced <= end,
             "{}: log start {start} <= last stable {stable} <= high watermark {high_watermark} <= end {end}; recovery point {synced}",

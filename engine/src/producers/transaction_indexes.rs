@@ -51,10 +51,8 @@ impl TransactionIndexes {
         segments: &Segments,
         aborted: &AbortedTransaction,
     ) -> io::Result<(PathBuf, bool)> {
-        let (base_offset, path) = (
-            segments.active.base_offset,
-            segments.active.path(FileKind::TransactionIndex),
-        );
+        let base_offset = segments.active.base_offset;
+        let path = segments.active.path(FileKind::TransactionIndex);
         let file = File::open(&path, OpenMode::Create)?;
         let (count, entry) = (file.len()? / ENTRY_BYTES as u64, aborted.encode());
         file.write_all_at(&entry, count * ENTRY_BYTES as u64)?;
@@ -177,10 +175,8 @@ impl TransactionReader<'_> {
 
     /// Reads the batch headers of the segment on the shard, as the rebuild of any other index does.
     fn rebuild(&self, base_offset: Offset) -> Result<Vec<AbortedTransaction>, ScanError> {
-        let (scan, active) = (
-            ProducerScan::of(self.segments, Offset(i64::MAX)),
-            &self.segments.active,
-        );
+        let scan = ProducerScan::of(self.segments, Offset(i64::MAX));
+        let active = &self.segments.active;
         let mut unwritten = Vec::new();
         if base_offset == active.base_offset {
             unwritten.extend(active.tail.unwritten(usize::MAX));

@@ -72,10 +72,8 @@ impl Brake {
 
     /// A checkpoint has ended, and the segments have all frames below `replay_from`.
     pub(in crate::journal) fn release(&mut self, now: Instant, replay_from: u64) {
-        let (kept_bytes, oldest_at) = (
-            self.kept_bytes(),
-            self.marks.front().map_or(now, |oldest| oldest.at),
-        );
+        let kept_bytes = self.kept_bytes();
+        let oldest_at = self.marks.front().map_or(now, |oldest| oldest.at);
         self.marks.retain(|mark| mark.sequence >= replay_from);
         if std::mem::take(&mut self.has_delayed) {
             let since = oldest_at.max(std::mem::replace(&mut self.measured, now));

@@ -319,10 +319,8 @@ impl Rounds {
         let mut state = lock(&self.state);
         (state.ended_count, state.is_over) = (state.round.number, is_over);
         // Only a task that has panicked leaves logs here.
-        let (waiters, _unanswered) = (
-            std::mem::take(&mut state.waiters),
-            std::mem::take(&mut state.handed_in),
-        );
+        let waiters = std::mem::take(&mut state.waiters);
+        let _unanswered = std::mem::take(&mut state.handed_in);
         drop(state);
         waiters.into_iter().for_each(Waker::wake);
     }

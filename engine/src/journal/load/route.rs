@@ -143,15 +143,11 @@ mod tests {
         let direct = log(|log| log.was_written_directly = true);
         let reused = log(|log| log.takes_receipts = true);
         let writes = |active_logs, waiting_kib| load(active_logs, waiting_kib, |_| ());
-        let (idle, slow) = (
-            writes(1, 0),
-            load(100, 4_000, |load| load.journal_below_bytes = 64 << 10),
-        );
+        let idle = writes(1, 0);
+        let slow = load(100, 4_000, |load| load.journal_below_bytes = 64 << 10);
         let apart = load(100, 4_000, |load| load.is_journal_apart = true);
-        let (busy, gap) = (
-            log(|log| log.gathered_bytes = 8 << 10),
-            log(|log| log.has_gap = true),
-        );
+        let busy = log(|log| log.gathered_bytes = 8 << 10);
+        let gap = log(|log| log.has_gap = true);
         let reads = load(16, 0, |load| load.reads_wait = true);
         let crowded = load(129, 0, |load| load.reads_wait = true);
         let cases = [

@@ -242,10 +242,8 @@ mod tests {
                 true => (CommitKind::Frame, disk.journal.1),
                 false => (kind, disk.segments),
             };
-            let (step, took) = (
-                Duration::from_micros(bytes / rate),
-                Duration::from_micros(3_000_000 / rate),
-            );
+            let step = Duration::from_micros(bytes / rate);
+            let took = Duration::from_micros(3_000_000 / rate);
             in_journal += step * u32::from(is_journal);
             now += step;
             verdict = trial.note(Commit { bytes, took, kind }, now).unwrap_or(verdict);

@@ -71,10 +71,8 @@ mod tests {
     fn the_limit_covers_what_the_disk_serves_at_once() {
         for latency_us in [300, 1_000, 4_000, 8_000, 30_000] {
             for parallel in [1, 3, 30, 200] {
-                let (limit, for_delay_min) = (
-                    settled(latency_us, parallel),
-                    parallel * 1_000 / latency_us as usize,
-                );
+                let limit = settled(latency_us, parallel);
+                let for_delay_min = parallel * 1_000 / latency_us as usize;
                 let most = LIMIT_MIN.max(2 * parallel + for_delay_min);
                 assert!(
                     (parallel..=most).contains(&limit),

@@ -206,10 +206,8 @@ impl Inner {
             let Some(port) = state.journal.as_ref().filter(|_| state.recent.has_unreported()) else {
                 return;
             };
-            let (offsets, log) = (
-                state.offsets.local_start()..state.end_offset(),
-                Rc::<Inner>::downgrade(self),
-            );
+            let offsets = state.offsets.local_start()..state.end_offset();
+            let log = Rc::<Inner>::downgrade(self);
             state
                 .recent
                 .report(&mut state.segments.active.tail, offsets, port.cache(), log);
