@@ -67,18 +67,20 @@ impl External {
         self.advance().inspect_err(|_| drop(self.remove()))
     }
 
-    /// Raises the count, first in the journal. So a crash in between does not make the journal look outdated.
+    /// Raises the count, first in the journal. So a crash in between does not make the journal look outdated. A failure leaves the link
+    /// at most one count behind.
     pub(crate) fn advance(&self) -> Result<(), JournalError> {
         let Some((link, _)) = &mut *lock(&self.held) else {
             return Ok(());
         };
-        link.count += 1;
+        let count = link.count + 1;
+        let bytes = Link { count, ..*link }.encode();
         let mut paths = [self.dir.join(PROGRESS), self.paths().link_file()];
         if planted::is(Bug::LinkAheadOfJournal) {
             paths.reverse();
         }
-        let write = |path: &PathBuf| disk::write_atomic(path, &link.encode()).map_err(failed(path, "write"));
-        paths.iter().try_for_each(write)
+        let write = |path: &PathBuf| disk::write_atomic(path, &bytes).map_err(failed(path, "write"));
+        paths.iter().try_for_each(write).map(|()| link.count = count)
     }
 
     /// Removes the journal. Synced segments must have all its entries.

@@ -8,6 +8,7 @@
 //! | no link | delete the journal | it had no frame yet, or synced segments have all |
 //! | the same id, a count that is not below the link's, and all files | replay, remove the link, delete the journal | |
 //! | the same, but the journal is read-only or [not ours](Origin) | replay, remove the link | its owner still finds it |
+//! | the same, but the link is two counts behind, or a log lacks durable records | the same | the original of an older snapshot finds it |
 //! | an earlier copy in the configured directory, and our journal at its location | replay ours | |
 //! | a journal whose files were erased, see `orphan` | remove the link | no partition needed its entries |
 //! | no journal, another id, a lower count, or a missing file | refuse to start, name the remedy | the real journal may come back |
@@ -26,6 +27,7 @@ use super::format::{Link, file_name};
 use super::origin::Origin;
 use super::{JOURNAL_DIR, file_list, orphan};
 use crate::journal::error::JournalError;
+use crate::journal::replayed::Replayed;
 use crate::planted::{self, Bug};
 
 pub(super) const LINK_DIR: &str = "external";
@@ -58,6 +60,8 @@ pub(crate) struct Found {
     pub(crate) dir: Option<PathBuf>,
     /// Records are missing, and the operator has given them up.
     pub(crate) is_lost: bool,
+    /// The log directory has missed checkpoints of the journal, so it is an older snapshot.
+    is_newer: bool,
 }
 
 impl JournalPaths<'_> {
@@ -156,10 +160,11 @@ impl JournalPaths<'_> {
             }
             Some(Ok(_)) if orphan::is_erased(dir) => return Ok(Found::default()),
             Some(Ok(_)) if journal_files(dir)?.is_empty() => "has lost its files",
-            Some(Ok(_)) => {
+            Some(Ok(progress)) => {
                 return Ok(Found {
                     dir: Some(dir.to_owned()),
                     is_lost: !file_list::missing_files(dir)?.is_empty(),
+                    is_newer: progress.count > link.count.saturating_add(1),
                 });
             }
         };
@@ -179,12 +184,16 @@ impl JournalPaths<'_> {
     }
 
     /// Ends the replay of the journal that [`JournalPaths::open`] has found.
-    pub(crate) fn unlink_replayed(self, found: &Found) -> Result<(), JournalError> {
+    pub(crate) fn unlink_replayed(self, found: &Found, replayed: &Replayed) -> Result<(), JournalError> {
         let lost = self.link_dir().join(LOST);
         if !found.is_lost && found.dir.is_some() && self.may_lose() {
             disk::remove_file(&lost).map_err(failed(&lost, "remove"))?;
         }
-        self.unlink()
+        let may_be_snapshot = found.is_newer || !replayed.lost.is_empty();
+        match may_be_snapshot && found.dir.is_some() && !found.is_lost {
+            true => self.unlink_and_delete_if(&|_| Ok(false)),
+            false => self.unlink(),
+        }
     }
 
     /// Removes the link, and then the journal if this log directory owns it. Synced segments must have all its entries.
@@ -256,6 +265,7 @@ impl Found {
     const NOTHING_LEFT: Found = Found {
         dir: None,
         is_lost: true,
+        is_newer: false,
     };
 }
 

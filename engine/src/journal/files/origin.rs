@@ -2,7 +2,7 @@
 //!
 //! A copy of a log directory has the same ids and the same link as its original. But a copy of files has other inodes, and a snapshot of
 //! a volume has another path while its original is mounted. A disk that returns at another mount point keeps its inodes. So a
-//! snapshot counts as the original if it has the original's path, or if the original is not mounted.
+//! snapshot counts as the original if it has the original's path, or if the original is not mounted. `link` recognises an older one.
 //!
 //! | the log directory is | the journal is | it may delete the journal |
 //! |---|---|---|

@@ -131,7 +131,7 @@ fn replay_and_retire(
         files::retire(path)?;
     }
     drop(external_lock);
-    paths.unlink_replayed(&external)?;
+    paths.unlink_replayed(&external, &replayed)?;
     for dir in journals.iter().filter(|dir| moved::is_handed_over(dir)) {
         aside::forget(dir)?;
     }

@@ -9,6 +9,7 @@ use engine::cache::RecordCache;
 use engine::directory::{DirectoryError, JournalDisk};
 use engine::journal::{JOURNAL_DIR, JournalConfig, JournalPaths, Orphan, format, ring_dir};
 use engine::log::Log;
+use engine::recovery::OpenState;
 use engine::{LogDirectory, ShardLogs};
 use types::{PartitionId, TopicPartition};
 
@@ -208,6 +209,42 @@ fn a_start_on_a_copy_leaves_the_journal_of_the_original() {
             assert_eq!(end_after_start(&original, Some(&crashed.root)), 3, "{setting}");
             assert!(is_empty(&crashed.root));
         }
+    }
+}
+
+/// Breaks in production: a broker starts on a snapshot of the volume, which has the original's path and inodes, and deletes the journal
+/// that the original needs.
+#[test]
+fn a_start_on_an_older_snapshot_leaves_the_journal_of_the_original() {
+    for is_topic_busy in [true, false] {
+        let home = Directory::new();
+        let [log_dir, root, snapshot, original] =
+            ["data", "journals", "snapshot", "original"].map(|name| home.path().join(name));
+        fs::create_dir(&root).unwrap();
+        let end = run(async {
+            let (logs, log) = start(&log_dir, Some(&root)).await;
+            copy_dir(&log_dir, &snapshot);
+            // A busy topic shows that the snapshot lacks records. Otherwise only the count of checkpoints does.
+            for _ in 0..if is_topic_busy { 1 } else { 2 } {
+                produce(&log, batch(1, 100, None)).await;
+                logs.checkpoint().await;
+            }
+            let other = TopicPartition::new("created later", PartitionId(0));
+            let opened = logs.open(&other, topic_id("u"), Rc::new(config()), OpenState::default());
+            let other = opened.await.unwrap().0;
+            produce(if is_topic_busy { &log } else { &other }, batch(1, 100, None)).await;
+            log.end_offset().0
+        });
+        fs::rename(&log_dir, &original).unwrap();
+        fs::rename(&snapshot, &log_dir).unwrap();
+        let location = Path::new(JOURNAL_DIR).join("external/location");
+        fs::remove_file(log_dir.join(&location)).unwrap();
+        fs::hard_link(original.join(&location), log_dir.join(&location)).unwrap();
+
+        drop(open(&log_dir, Some(&root)).unwrap());
+        assert!(!is_empty(&root), "{is_topic_busy}");
+        assert_eq!(end_after_start(&original, Some(&root)), end);
+        assert!(is_empty(&root));
     }
 }
 
