@@ -86,7 +86,7 @@ impl Recovery {
 
     /// Adds the epochs after the latest known one, from the batch headers of all segments.
     ///
-    /// If the epoch falls between two synced batches, one of them has a flipped bit. The lower epoch counts for both, so that the
+    /// If the epoch falls after a synced batch, one of the two has a flipped bit. The lower epoch counts for both, so that the
     /// log keeps its later epochs and accepts appends. The scrubber then finds a batch that contradicts the result.
     pub(super) fn rebuild_epochs(&mut self) -> Result<(), OpenError> {
         let mut previous: Option<(LeaderEpoch, Offset)> = None;
@@ -104,7 +104,7 @@ impl Recovery {
                 };
                 let (epoch, offset) = (batch.header.leader_epoch(), batch.header.base_offset());
                 if let Some((claimed, start)) = previous.replace((epoch, offset)) {
-                    let is_limit = epoch.is_some() && Some(offset) < self.start.recovery_point;
+                    let is_limit = epoch.is_some() && Some(start) < self.start.recovery_point;
                     let confirmed = if is_limit { claimed.min(epoch) } else { claimed };
                     self.epochs.assign_if_later(confirmed, start);
                 }
@@ -115,6 +115,14 @@ impl Recovery {
             self.epochs.assign_if_later(epoch, start);
         }
         Ok(())
+    }
+
+    /// Whether the latest epoch is known only from the last batch, which is synced. It may be a flipped bit.
+    pub(super) fn is_latest_epoch_unconfirmed(&self, end_offset: Offset) -> bool {
+        let last_batch = || self.batch_before(end_offset).map(|batch| batch.base_offset());
+        self.report.epochs_rebuilt
+            && self.start.recovery_point == Some(end_offset)
+            && last_batch() == self.epochs.latest().map(|latest| latest.start_offset)
     }
 
     /// Whether the log still needs no epoch file: it never had one, and is small.

@@ -224,6 +224,7 @@ pub(crate) struct FoundEnd {
     /// The leader epochs of these batches, and whether their checkpoint file is stale.
     pub(crate) epochs: EpochCache,
     are_epochs_stale: bool,
+    is_latest_epoch_unconfirmed: bool,
 }
 
 /// Finds the end of the log in `dir`, where the journal's replay continues. Truncates invalid data after it. Syncs
@@ -253,6 +254,7 @@ fn find_end(
         last: last.map(|segment| (segment.base_offset, segment.size_bytes)),
         are_epochs_stale: !recovery.may_do_without_epochs()
             && (recovery.epochs != recovery.epochs_on_disk || recovery.report.epochs_rebuilt),
+        is_latest_epoch_unconfirmed: recovery.is_latest_epoch_unconfirmed(end_offset),
         epochs: recovery.epochs,
     })
 }

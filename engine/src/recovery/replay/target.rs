@@ -17,7 +17,7 @@ use crate::recovery::flag_files::truncations::TruncationNotes;
 use crate::recovery::producers::forget_unsynced;
 use crate::recovery::{RecoveryRules, find_end};
 use crate::segment::write_epochs;
-use types::{Offset, Timestamp, TopicIdPartition};
+use types::{LeaderEpoch, Offset, Timestamp, TopicIdPartition};
 
 /// Entries are collected into writes of this size. Thousands of partitions may be open for replay at once.
 const BUFFER_BYTES: usize = 16 << 10;
@@ -40,6 +40,7 @@ pub(crate) struct Target {
     buffer: Vec<u8>,
     epochs: EpochCache,
     are_epochs_stale: bool,
+    is_latest_epoch_unconfirmed: bool,
 }
 
 impl Target {
@@ -94,6 +95,7 @@ impl Target {
             buffer: Vec::new(),
             epochs: found.epochs,
             are_epochs_stale: found.are_epochs_stale,
+            is_latest_epoch_unconfirmed: found.is_latest_epoch_unconfirmed,
         })
     }
 
@@ -112,6 +114,9 @@ impl Target {
         }
         if next_offset <= self.end_offset {
             return Ok(());
+        }
+        if std::mem::take(&mut self.is_latest_epoch_unconfirmed) && end_before == self.end_offset {
+            self.limit_latest_epoch(header.leader_epoch());
         }
         let is_of_earlier_epoch = self
             .epochs
@@ -155,6 +160,19 @@ impl Target {
             self.flush()?;
         }
         Ok(())
+    }
+
+    /// Lowers the epoch of the last batch to that of the next one, which the frame's checksum covers.
+    fn limit_latest_epoch(&mut self, next: LeaderEpoch) {
+        if let Some(latest) = self.epochs.latest()
+            && next.is_some()
+            && next < latest.epoch
+            && Some(next) >= self.epochs.epoch_before(latest.start_offset)
+        {
+            self.epochs.truncate_from_end(latest.start_offset);
+            self.epochs.assign_if_later(next, latest.start_offset);
+            self.are_epochs_stale = true;
+        }
     }
 
     /// The records that the log still lacks after all entries. The journal proves that it was durable up to `durable_end`.

@@ -6,7 +6,7 @@ use std::io;
 use engine::journal::{Loss, Replayed, ring_dir};
 use engine::log::Log;
 use engine::recovery::{OpenState, Owner, Owners, replay};
-use types::{Offset, TopicIdPartition};
+use types::{LeaderEpoch, Offset, TopicIdPartition};
 
 use crate::support::*;
 
@@ -44,6 +44,44 @@ fn loss(replayed: &Replayed) -> Option<(i64, i64)> {
     let Loss { end, durable_end } = replayed.lost.get(&partition("t"))?;
     assert_eq!(replayed.recovery_point(partition("t")), Some(*durable_end));
     Some((end.0, durable_end.0))
+}
+
+/// Breaks in production: a small log has no epoch checkpoint, and a bit flips in the epoch of its last synced batch. All later batches
+/// seem to be of a truncated history, and are dropped.
+#[test]
+fn a_flipped_epoch_of_the_last_synced_batch_costs_no_later_one() {
+    run(async {
+        let directory = Directory::new();
+        let journal = directory.journal_with(lazy_journal()).await;
+        let log = directory.log("t", config(), &journal).await;
+        for number in 0..4 {
+            produce(&log, batch(1, 100, None)).await;
+            if number == 1 {
+                journal.checkpoint().await;
+            }
+        }
+        let mut segment = bytes(&log);
+        let batch_bytes = segment.len() / 4;
+        segment[batch_bytes + 14] ^= 1;
+        for batches_in_segment in 2..=4 {
+            let crash = directory.crash();
+            assert!(!crash.dir("t").join("leader-epoch-checkpoint").exists());
+            let written = &segment[..batches_in_segment * batch_bytes];
+            std::fs::write(last_segment(&crash.dir("t")), written).unwrap();
+            let replayed = replay(crash.path(), &Checkpoint(Cell::new(Some(Offset(2))))).unwrap();
+            let start = OpenState {
+                recovery_point: replayed.recovery_point(partition("t")),
+                ..OpenState::default()
+            };
+            let journal = crash.journal().await;
+            let (log, _) = crash.log_with("t", config(), start, &journal).await;
+            assert_eq!(
+                (log.end_offset(), log.latest_epoch()),
+                (Offset(4), Some(LeaderEpoch(0))),
+                "{batches_in_segment}"
+            );
+        }
+    });
 }
 
 /// Breaks in production: an operator replaces a sound disk; or a replica that has lost records stays in sync.
