@@ -110,6 +110,24 @@ def losses(t, place):
         orphaned.await_manifest("the sweep", lambda manifest: manifest["end"] == orphaned.end and not manifest["sweep_at"])
         assert only_copy <= set(place.keys("/orphaned-"))
 
+    with t.case("after a crash, too, a compacted topic does not serve without its first segment or one from the middle"):
+        for number in [0, 1]:
+            broker.kill()
+            lose_segment_and_restore(broker, beheaded, segment_files(beheaded)[number].stem)
+
+
+def lose_segment_and_restore(broker, topic, base):
+    moved = {path: path.rename(broker.home / path.name) for path in list(directory(topic).glob(f"{base}.*"))}
+    since = broker.output_path.stat().st_size
+    broker.start()
+    wait_until(lambda: try_fetch(topic)[0] > 1 and f"the offsets {int(base)} to " in broker.output(since), "the advice")
+    assert broker.stop() == 0
+    for path, away in moved.items():
+        away.rename(path)
+    broker.start()
+    await_service(topic)
+    topic.check_records()
+
 
 def releases(t, place):
     broker = t.broker(place.settings | SETTINGS)

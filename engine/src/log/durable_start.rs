@@ -133,15 +133,14 @@ impl Log {
     }
 
     /// Stores the log start before retention removes the segments below it. So a start can tell these from segments that have
-    /// vanished. Without the name, it fetches them again.
+    /// vanished.
     pub(crate) fn name_retained_start(&self) {
         let state = &mut *self.state_mut();
         let start = state
             .segments
             .floor(state.offsets.log_start())
             .min(state.offsets.log_start());
-        if state.integrity.is_replicated()
-            && state.config.tiering.is_none()
+        if state.config.tiering.is_none()
             && let Err(error) = state.durable_start.name(&state.dir, start)
         {
             tracing::warn!(partition = %state.partition, %error, "cannot store the log start");

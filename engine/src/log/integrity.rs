@@ -7,13 +7,13 @@
 //!
 //! Compaction leaves gaps, too. But a roll begins the next segment at the end of the log, and compaction keeps the last batch of each
 //! segment. So that batch ends where the next segment begins: their boundary is *seamless*. Kafka's cleaner does not keep that batch. A
-//! replicated log therefore stores the offset from which it has seen only seamless boundaries. From there on, such a gap is damage.
+//! compacted log therefore stores the offset from which it has seen only seamless boundaries. From there on, such a gap is damage.
 
 use std::io;
 use std::ops::Range;
 
 use bytes::Bytes;
-use reactor::disk;
+use reactor::{File, OpenMode, disk};
 
 use super::handle::Log;
 use super::state::State;
@@ -21,6 +21,7 @@ use crate::batch::BatchBuilder;
 use crate::format::FileKind;
 use crate::planted::{self, Bug};
 use crate::recovery::FlagFiles;
+use crate::segment::{LocalSegment, last_batch_before};
 use types::{LeaderEpoch, Offset, Timestamp};
 
 /// A segment that was verified within this time is not verified again for a failed read. So a reader that fails again and again keeps the
@@ -188,6 +189,22 @@ impl Log {
         self.state_mut().accept_gaps();
     }
 
+    /// The first offsets that are missing at a boundary that was seamless. Reads the last batches of each segment, also in an only replica.
+    pub async fn find_vanished_segment(&self) -> Option<Range<Offset>> {
+        let (dir, mut segments) = (self.dir(), self.state().segments.list());
+        let seamless_from = self.state().integrity.flag_files.seamless_from()?;
+        let from = seamless_from.max(self.local_start_offset().next());
+        let is_quarantined = |base| self.state().segments.quarantines().contains_key(&base);
+        segments.retain(|one| !one.is_active && one.end >= from && !is_quarantined(one.base_offset));
+        let missing = move |segment: LocalSegment| {
+            let (base, end) = (segment.base_offset, segment.end);
+            let file = File::open(&FileKind::Log.path(&dir, base), OpenMode::Read).ok()?;
+            let last = last_batch_before(&dir, base, &file, segment.size_bytes, end);
+            Some(last.map_or(base, |batch| batch.next_offset())..end).filter(|missing| !missing.is_empty())
+        };
+        reactor::background(move || segments.into_iter().find_map(missing)).await
+    }
+
     /// A batch without records, which a follower stores in place of offsets that no replica can read. So its log has no gap, and begins
     /// each leader epoch where this one does. The batch ends early if another epoch begins within `lost`.
     pub fn empty_batch(&self, lost: Range<Offset>) -> Option<Bytes> {
@@ -286,7 +303,7 @@ impl State {
         if let Some(segment) = self.segments.get_mut(base_offset) {
             segment.reaches_next = reaches_next;
         }
-        if !(self.integrity.is_replicated && self.config.cleanup_policy.compact) {
+        if !self.config.cleanup_policy.compact {
             return;
         }
         let flag_files = &mut self.integrity.flag_files;

@@ -8,8 +8,8 @@ use types::Offset;
 impl Recovery {
     /// The offsets of the first segments that are gone without a reason. A missing last segment shows in the end of the log instead.
     ///
-    /// The result holds only for a replicated log, whose retention stores the log start before it removes a segment. An index without
-    /// its log is evidence further inside the log, and also if the log start is unknown.
+    /// Retention stores the log start before it removes a segment. An index without its log is evidence further inside the log, and
+    /// also if the log start is unknown.
     pub(super) fn missing_offsets(&self) -> Option<Range<Offset>> {
         let (first, last) = (self.segments.first()?, self.segments.last()?);
         let log_start = self.start.log_start.max(self.named_start);

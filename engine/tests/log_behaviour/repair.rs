@@ -347,7 +347,7 @@ fn recovery_names_the_offsets_of_a_vanished_segment() {
     });
 }
 
-/// Breaks in production: each crash after a retention makes the replica leave the ISR, and fetch its whole log again.
+/// Breaks in production: each crash after a retention makes a replica fetch its whole log again, or takes an only replica offline.
 #[test]
 fn segments_that_retention_has_removed_are_not_missing_after_a_crash() {
     run(async {
@@ -357,7 +357,6 @@ fn segments_that_retention_has_removed_are_not_missing_after_a_crash() {
             ..small_config()
         };
         let (log, _) = fixture.open_with(config, CLEAN).await;
-        log.set_replicated(true);
         log.set_high_watermark(END);
         assert!(retain(&log, NOW.0).await > 0 && log.start_offset() >= base_of(&names[1]));
         let crashed = OpenState {
@@ -437,6 +436,31 @@ fn a_compacted_log_misses_only_offsets_that_it_has_seen() {
         assert_eq!(log.first_flaw(), Some(Flaw::Gap(gap.clone())));
         log.accept_gaps();
         assert_eq!(log.compact(NOW).await.unwrap().unwrap().cleaned_to, gap.end);
+    });
+}
+
+/// Breaks in production: the only replica of a compacted topic loses a segment, and replaces the copy in the bucket that still has it.
+#[test]
+fn an_only_replica_tells_a_vanished_segment_from_compaction() {
+    run(async {
+        let fixture = Fixture::new();
+        let log = fixture.open(compacted()).await;
+        for _ in 0..END.0 {
+            produce(&log, batch(1, NOW.0, 100)).await;
+        }
+        let (crashed, segments) = (fixture.copy(), log.segments_from(Offset::ZERO));
+        log.compact(NOW).await.unwrap().unwrap();
+        assert_eq!(log.find_vanished_segment().await, None);
+
+        let lost = segments[1].base_offset..segments[1].end;
+        for kind in ["log", "index", "timeindex"] {
+            fs::remove_file(crashed.path(&format!("{:020}.{kind}", lost.start.0))).unwrap();
+        }
+        for clean in [false, true] {
+            let (log, _) = crashed.open_with(compacted(), OpenState { clean, ..CLEAN }).await;
+            assert_eq!(log.find_vanished_segment().await, Some(lost.clone()));
+            log.close().await.unwrap();
+        }
     });
 }
 

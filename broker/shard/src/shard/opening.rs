@@ -341,7 +341,8 @@ async fn open(
         let is_recovering = partition.is_some_and(|partition| shard.is_recovering(partition));
         let failure = match config.remote.is_tiered {
             true => below_tiered_end(&log).filter(|_| !is_recovering),
-            false => lacks_segments(&report, state)
+            false => lacks_segments(&log, &report)
+                .await
                 .or(below_synced_end(&log, &report, state).filter(|_| !is_recovering)),
         };
         if let Some(failure) = failure {
@@ -478,10 +479,13 @@ fn below_synced_end(log: &Log, report: &RecoveryReport, state: OpenState) -> Opt
         .then_some(OpenFailure::BelowSyncedEnd { end, synced })
 }
 
-/// A compacted log must not serve without its first segments. Timeline of the loss otherwise: its log start rises, and the backup
-/// releases the only copy of their keys. After a crash the remembered log start may be too low, and proves nothing.
-fn lacks_segments(report: &RecoveryReport, state: OpenState) -> Option<OpenFailure> {
-    let missing = report.missing.clone().filter(|_| state.clean)?;
+/// A compacted log must not serve without one of its segments. Timeline of the loss otherwise: the gap looks like retention or
+/// compaction, and the backup releases the only copy of those keys.
+async fn lacks_segments(log: &Log, report: &RecoveryReport) -> Option<OpenFailure> {
+    let missing = match &report.missing {
+        Some(missing) => missing.clone(),
+        None => log.find_vanished_segment().await?,
+    };
     Some(OpenFailure::MissingSegments {
         from: missing.start,
         below: missing.end,
