@@ -56,6 +56,13 @@ def hidden_topics(t, cluster, admin, user):
         admin.text(f"acl remove {rights}")
 
 
+def deleted_topic(t, cluster, admin):
+    with t.case("a member that still has partitions of a deleted topic is no sign of a missing permission"):
+        speakers.join_classic(cluster.nodes, "bereft", "deleted", [0], "bereft")
+        code, out, err = admin.run("group lag bereft --json")
+        assert code == 0 and json.loads(out)["complete"] and "DESCRIBE" not in err, (out, err)
+
+
 def times(t, admin):
     with t.case("a time in seconds, and a time in place of an offset, are refused"):
         now = int(time.time())
@@ -85,5 +92,6 @@ def replication_factor(t, admin):
 def run(t, cluster, admin, user):
     lag(t, cluster, admin)
     hidden_topics(t, cluster, admin, user)
+    deleted_topic(t, cluster, admin)
     times(t, admin)
     replication_factor(t, admin)

@@ -68,11 +68,12 @@ async fn lags_now(cluster: &Cluster, names: &[String], skipped: &[ErrorCode]) ->
         commits.extend(its_commits);
         members.extend(its_members);
     }
+    // The coordinator of a classic group does not read the assignments, so it withholds nothing.
+    let hidden = hidden_topics(cluster, &topics, members.values().flatten().flatten()).await?;
     let groups = groups.into_iter().filter_map(|group| {
         let (commits, members) = (commits.remove(&group.id)?, members.remove(&group.id));
         let members = members.unwrap_or(Some(Vec::new()));
-        // The coordinator of a classic group does not read the assignments, so it withholds nothing.
-        let is_visible = |member: &Member| member.assigned.keys().all(|name| find(&topics, name).is_some());
+        let is_visible = |member: &Member| member.assigned.keys().all(|name| !hidden.contains(name));
         let has_hidden_topics = !members
             .as_ref()
             .is_some_and(|members| members.iter().all(is_visible));
@@ -103,6 +104,28 @@ async fn lags_now(cluster: &Cluster, names: &[String], skipped: &[ErrorCode]) ->
         groups: groups.collect(),
         lacks_coordinator,
     })
+}
+
+/// The members' topics that the client may not describe. The list of all topics lacks them, but it lacks deleted ones, too.
+async fn hidden_topics(
+    cluster: &Cluster,
+    listed: &[Topic],
+    members: impl Iterator<Item = &Member>,
+) -> Result<BTreeSet<String>, AskError> {
+    let assigned = members.flat_map(|member| member.assigned.keys().map(String::as_str));
+    let unlisted = BTreeSet::from_iter(assigned.filter(|name| find(listed, name).is_none()));
+    if unlisted.is_empty() {
+        return Ok(BTreeSet::new());
+    }
+    let topics = cluster
+        .metadata(Some(&Vec::from_iter(unlisted)))
+        .await?
+        .topics
+        .into_iter();
+    let denied = topics.filter(|topic| topic.error_code == ErrorCode::TopicAuthorizationFailed.code());
+    Ok(denied
+        .filter_map(|topic| Some(topic.name?.0.to_string()))
+        .collect())
 }
 
 async fn select(cluster: &Cluster, names: &[String]) -> Result<Vec<ListedGroup>, AskError> {
