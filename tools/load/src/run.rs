@@ -35,7 +35,9 @@ pub enum Loss {
 #[derive(Debug, Clone)]
 enum Stop {
     Signal,
+    /// The records that are under way may still arrive.
     Failure(String),
+    Abort(String),
 }
 
 pub struct Run {
@@ -57,7 +59,6 @@ pub struct Run {
     waits_until: Cell<Instant>,
     /// A signal is the planned end.
     is_endless: Cell<bool>,
-    is_aborted: Cell<bool>,
     stop: RefCell<Option<Stop>>,
     stopped: Notify,
     usage: RefCell<Option<Usage>>,
@@ -81,7 +82,6 @@ impl Run {
             sends_until: Cell::new(NEVER),
             waits_until: Cell::new(NEVER),
             is_endless: Cell::new(false),
-            is_aborted: Cell::new(false),
             stop: RefCell::default(),
             stopped: Notify::new(),
             usage: RefCell::default(),
@@ -139,7 +139,7 @@ impl Run {
 
     /// Whether [`Run::fail`] has ended it.
     pub fn is_aborted(&self) -> bool {
-        self.is_aborted.get()
+        matches!(*self.stop.borrow(), Some(Stop::Abort(_)))
     }
 
     /// A connection that is silent for this time is replaced. The rest of the timeout is for the retry.
@@ -149,8 +149,7 @@ impl Run {
 
     /// Ends the run now.
     pub fn fail(&self, why: String) {
-        self.is_aborted.set(self.is_aborted() || self.is_whole());
-        self.stop.borrow_mut().get_or_insert(Stop::Failure(why));
+        self.stop.borrow_mut().get_or_insert(Stop::Abort(why));
         self.limit(reactor::now(), Duration::ZERO, Duration::ZERO);
     }
 
@@ -258,7 +257,7 @@ impl Run {
         match (self.stop.borrow().clone(), figures.first_error.clone()) {
             (Some(Stop::Signal), None) if self.is_endless.get() => None,
             (Some(Stop::Signal), _) => Some(CliError::Interrupted.to_string()),
-            (Some(Stop::Failure(why)), _) => Some(why),
+            (Some(Stop::Failure(why) | Stop::Abort(why)), _) => Some(why),
             (None, None) if figures.records == 0 && figures.warmup_bytes > 0 => {
                 Some("the run has ended during its warm-up".to_owned())
             }

@@ -14,7 +14,7 @@ use super::subscription::{Pause, Subscription};
 use super::{AT_ONCE, Plan};
 use crate::consumer::Place;
 use crate::leaders::Leaders;
-use crate::payload::{self, Payload};
+use crate::payload::Payload;
 use crate::producer::{Batching, Config, Keys, Producer, Producers};
 use crate::run::Run;
 use crate::schedule::Schedule;
@@ -146,12 +146,7 @@ fn producer_config(plan: &Plan, run: &Run) -> Config {
         KeyDistributor::Random => Keys::Random(partitions),
     };
     let (codec, record_bytes) = (settings.delivery.codec(), workload.record_bytes());
-    let batch_records = payload::batch_records(
-        settings.batch_bytes as usize,
-        workload.key_bytes(),
-        workload.message_bytes,
-        codec,
-    );
+    let batch_records = settings.batch_records_max(workload);
     let payload = match (&workload.content, plan.payload.clone()) {
         (&Content::Randomized { count, random_bytes }, _) => {
             let value = |_| {

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::file::{KeyDistributor, Workload};
 use crate::flags::{self, Delivery, FetchLimits, IN_FLIGHT_MAX, IN_FLIGHT_OF_KAFKA};
+use crate::payload;
 use crate::producer::BUFFER_BYTES;
 use crate::properties::{Properties, boolean, number};
 
@@ -101,6 +102,11 @@ impl ClientFlags {
 }
 
 impl ClientSettings {
+    pub fn batch_records_max(&self, workload: &Workload) -> u32 {
+        let (batch_bytes, codec) = (self.batch_bytes as usize, self.delivery.codec());
+        payload::batch_records(batch_bytes, workload.key_bytes(), workload.message_bytes, codec)
+    }
+
     /// The records in an average batch of this workload.
     pub fn batch_records(&self, workload: &Workload) -> f64 {
         let open_batches = match workload.keys {
@@ -108,8 +114,7 @@ impl ClientSettings {
             KeyDistributor::RoundRobin | KeyDistributor::Random => workload.partitions,
         };
         let rate = workload.rate / (workload.topics * workload.producers) as f64 / open_batches as f64;
-        let most = f64::from(self.batch_bytes) / workload.record_bytes() as f64;
-        (rate * f64::from(self.linger_ms) / 1e3).min(most).max(1.0)
+        (rate * f64::from(self.linger_ms) / 1e3).clamp(1.0, self.batch_records_max(workload).into())
     }
 
     pub fn to_json(&self) -> Value {
@@ -153,11 +158,29 @@ mod tests {
 
     use super::*;
 
-    fn settings(flags: &[&str], file: &str) -> Result<(Value, Vec<String>), CliError> {
+    fn parse(flags: &[&str]) -> ClientFlags {
         let parser = ClientFlags::augment_args(Command::new("t").no_binary_name(true));
-        let flags = ClientFlags::from_arg_matches(&parser.get_matches_from(flags)).unwrap();
+        ClientFlags::from_arg_matches(&parser.get_matches_from(flags)).unwrap()
+    }
+
+    fn settings(flags: &[&str], file: &str) -> Result<(Value, Vec<String>), CliError> {
         let mut properties = Properties::parse(file).unwrap();
-        Ok((flags.settings(&mut properties)?.to_json(), properties.ignored()))
+        Ok((
+            parse(flags).settings(&mut properties)?.to_json(),
+            properties.ignored(),
+        ))
+    }
+
+    /// Breaks in production: the estimate of disk space counts a batch header for each record, or too few of them.
+    #[test]
+    fn an_average_batch_has_the_records_of_one_linger_time_that_fit() {
+        let settings = parse(&[]).settings(&mut Properties::parse("linger.ms=5").unwrap());
+        let settings = settings.unwrap();
+        let file = "topics: 1\npartitionsPerTopic: 6\nmessageSize: 1024\nproducersPerTopic: 1\ntestDurationMinutes: 1";
+        for (rate, records) in [("10", 1.0), ("1000", 5.0), ("100000", 15.0)] {
+            let workload = Workload::parse(file, &[("producerRate".to_owned(), rate.to_owned())]);
+            assert_eq!(settings.batch_records(&workload.unwrap()), records);
+        }
     }
 
     /// Breaks in production: a run measures the defaults, although its file asks for something else.
