@@ -115,6 +115,15 @@ def losses(t, place):
             broker.kill()
             lose_segment_and_restore(broker, beheaded, segment_files(beheaded)[number].stem)
 
+    with t.case("a first segment may have expired under a broker that stored no log start, such as Kafka"):
+        broker.kill()
+        first, second = segment_files(beheaded)[:2]
+        for path in [*directory(beheaded).glob(f"{first.stem}.*"), *directory(beheaded).glob("ringlog-log-start-*")]:
+            path.unlink()
+        broker.start()
+        await_service(beheaded)
+        beheaded.check_records(start=int(second.stem))
+
 
 def lose_segment_and_restore(broker, topic, base):
     moved = {path: path.rename(broker.home / path.name) for path in list(directory(topic).glob(f"{base}.*"))}

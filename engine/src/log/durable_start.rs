@@ -132,9 +132,15 @@ impl Log {
         }
     }
 
-    /// Stores the log start before retention removes the segments below it. So a start can tell these from segments that have
-    /// vanished.
-    pub(crate) fn name_retained_start(&self) {
+    /// Whether the log start is in a file's name. Otherwise the retention of Kafka or of an earlier release may have raised it
+    /// after the last checkpoint.
+    pub fn is_start_named(&self) -> bool {
+        self.state().durable_start.named.is_some()
+    }
+
+    /// Stores the log start, as retention does before it removes the segments below it. So a start can tell these from segments that
+    /// have vanished.
+    pub fn name_retained_start(&self) {
         let state = &mut *self.state_mut();
         let start = state
             .segments

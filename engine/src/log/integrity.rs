@@ -18,10 +18,10 @@ use reactor::{File, OpenMode, disk};
 use super::handle::Log;
 use super::state::State;
 use crate::batch::BatchBuilder;
-use crate::format::FileKind;
+use crate::format::{FileKind, SCAN_BYTES, Window};
 use crate::planted::{self, Bug};
 use crate::recovery::FlagFiles;
-use crate::segment::{LocalSegment, last_batch_before};
+use crate::segment::{LocalSegment, floor_position};
 use types::{LeaderEpoch, Offset, Timestamp};
 
 /// A segment that was verified within this time is not verified again for a failed read. So a reader that fails again and again keeps the
@@ -197,10 +197,14 @@ impl Log {
         let is_quarantined = |base| self.state().segments.quarantines().contains_key(&base);
         segments.retain(|one| !one.is_active && one.end >= from && !is_quarantined(one.base_offset));
         let missing = move |segment: LocalSegment| {
-            let (base, end) = (segment.base_offset, segment.end);
+            let (base, end, size_bytes) = (segment.base_offset, segment.end, segment.size_bytes);
             let file = File::open(&FileKind::Log.path(&dir, base), OpenMode::Read).ok()?;
-            let last = last_batch_before(&dir, base, &file, segment.size_bytes, end);
-            Some(last.map_or(base, |batch| batch.next_offset())..end).filter(|missing| !missing.is_empty())
+            let position = floor_position(&dir, base, &file, size_bytes, end);
+            // Unreadable headers are left to the scrubber, which quarantines only their range.
+            let last =
+                Window::new(&file, size_bytes, SCAN_BYTES).find(position, |one| one.end() == size_bytes);
+            let next_offset = last.ok()?.map_or(base, |last| last.header.next_offset());
+            (next_offset < end).then_some(next_offset..end)
         };
         reactor::background(move || segments.into_iter().find_map(missing)).await
     }

@@ -452,6 +452,15 @@ fn an_only_replica_tells_a_vanished_segment_from_compaction() {
         log.compact(NOW).await.unwrap().unwrap();
         assert_eq!(log.find_vanished_segment().await, None);
 
+        // A damaged header must not take the whole log offline.
+        let (flipped, name) = (crashed.copy(), format!("{:020}.log", segments[1].base_offset.0));
+        let mut bytes = fs::read(flipped.path(&name)).unwrap();
+        let last = bytes.len() - batch_bytes(&bytes);
+        bytes[last + 16] ^= 1;
+        fs::write(flipped.path(&name), bytes).unwrap();
+        let (damaged, _) = flipped.open_with(compacted(), CLEAN).await;
+        assert_eq!(damaged.find_vanished_segment().await, None);
+
         let lost = segments[1].base_offset..segments[1].end;
         for kind in ["log", "index", "timeindex"] {
             fs::remove_file(crashed.path(&format!("{:020}.{kind}", lost.start.0))).unwrap();

@@ -68,8 +68,9 @@ enum OpenFailure {
     )]
     BelowSyncedEnd { end: Offset, synced: Offset },
     #[error(
-        "the segments with the offsets {from} to {below} are missing: restore them. To give up the records that were not uploaded, and go on \
-         with those in the bucket, stop the broker, remove the partition's directory, and set unclean.leader.election.enable=true for the topic"
+        "the segments with the offsets {from} to {below} are missing: restore them. If Kafka's cleaner has left this gap, stop the broker, \
+         and remove the partition's file ringlog-seamless-from-*. To give up the records that were not uploaded, and go on with those in \
+         the bucket, stop the broker, remove the partition's directory, and set unclean.leader.election.enable=true for the topic"
     )]
     MissingSegments { from: Offset, below: Offset },
 }
@@ -341,7 +342,7 @@ async fn open(
         let is_recovering = partition.is_some_and(|partition| shard.is_recovering(partition));
         let failure = match config.remote.is_tiered {
             true => below_tiered_end(&log).filter(|_| !is_recovering),
-            false => lacks_segments(&log, &report)
+            false => lacks_segments(&log, &report, state)
                 .await
                 .or(below_synced_end(&log, &report, state).filter(|_| !is_recovering)),
         };
@@ -349,6 +350,7 @@ async fn open(
             log.close().await?;
             return Err(failure);
         }
+        log.name_retained_start();
     }
     log.set_active_checked(last.active_checked);
     log.restore_false_epoch(last.false_epoch);
@@ -481,10 +483,10 @@ fn below_synced_end(log: &Log, report: &RecoveryReport, state: OpenState) -> Opt
 
 /// A compacted log must not serve without one of its segments. Timeline of the loss otherwise: the gap looks like retention or
 /// compaction, and the backup releases the only copy of those keys.
-async fn lacks_segments(log: &Log, report: &RecoveryReport) -> Option<OpenFailure> {
+async fn lacks_segments(log: &Log, report: &RecoveryReport, state: OpenState) -> Option<OpenFailure> {
     let missing = match &report.missing {
-        Some(missing) => missing.clone(),
-        None => log.find_vanished_segment().await?,
+        Some(missing) if state.clean || log.is_start_named() => missing.clone(),
+        Some(_) | None => log.find_vanished_segment().await?,
     };
     Some(OpenFailure::MissingSegments {
         from: missing.start,
