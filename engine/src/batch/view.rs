@@ -91,6 +91,7 @@ impl<'a> Batch<'a> {
         self.bytes.get(HEADER_BYTES..).unwrap_or_default()
     }
 
+    /// Unlike the header's field of the same name, it was checked.
     pub fn size_bytes(&self) -> usize {
         self.bytes.len()
     }

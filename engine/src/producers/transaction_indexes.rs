@@ -181,12 +181,14 @@ impl TransactionReader<'_> {
         if base_offset == active.base_offset {
             unwritten.extend(active.tail.unwritten(usize::MAX));
         }
-        let hidden = || {
+        let both_damaged = || {
             damaged(format!(
                 "segment {base_offset} and its transaction index are both damaged"
             ))
         };
-        let entries = scan.aborted_in(base_offset, &unwritten)?.ok_or_else(hidden)?;
+        let entries = scan
+            .aborted_in(base_offset, &unwritten)?
+            .ok_or_else(both_damaged)?;
         index_repair::restore(self.segments.dir(), base_offset, Offset::ZERO, &entries)?;
         Ok(entries)
     }

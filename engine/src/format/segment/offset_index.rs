@@ -223,8 +223,13 @@ mod tests {
         assert_eq!(damage(&bytes, 20), IndexDamage::Range { index: 1 });
         assert_eq!(damage(&[0; 16], 99), IndexDamage::Order { index: 1 });
         assert_eq!(damage(&[0xff; 8], 99), IndexDamage::Range { index: 0 });
-        let (torn, bytes, entry_bytes) = (&bytes[..15], 15, 8);
-        assert_eq!(damage(torn, 99), IndexDamage::Length { bytes, entry_bytes });
+        assert_eq!(
+            damage(&bytes[..15], 99),
+            IndexDamage::Length {
+                bytes: 15,
+                entry_bytes: 8
+            }
+        );
     }
 
     #[test]

@@ -365,10 +365,10 @@ impl State {
         let (producers, is_transactional) = (&self.producers, info.is_transactional);
         match producers.check(producer, is_transactional, info.is_control, origin) {
             Ok(Verdict::Append) => Ok(None),
-            Ok(Verdict::Duplicate(first)) => Ok(Some(duplicate(
-                first.first_offset(),
-                first.last_offset,
-                first.timestamp,
+            Ok(Verdict::Duplicate(batch)) => Ok(Some(duplicate(
+                batch.first_offset(),
+                batch.last_offset,
+                batch.timestamp,
             ))),
             Err(source) => match producers.stored_before(producer, is_transactional, info.max_timestamp) {
                 Some(end) if origin == Origin::Client => {
