@@ -7,6 +7,8 @@ from suite import wait_until
 from terminal import Terminal
 
 BOLD, RED, GREEN = "\x1b[1m", "\x1b[31m", "\x1b[32m"
+# The last column, which grows between two runs.
+TIME_LAG = re.compile(r"( +(<|[\d.]+ (s|min)))+ *$", re.MULTILINE)
 
 
 def run(t, admin):
@@ -14,7 +16,8 @@ def run(t, admin):
         code, screen = terminal.run(admin.line("group lag"), colours=True)
         assert code == 0 and f"{BOLD}GROUP" in screen and f"{RED}2,000" in screen and f"{GREEN}0" in screen and ESCAPED in screen, screen
         coloured = terminal.screen()
-        assert terminal.run(["env", "NO_COLOR=1", *admin.line("group lag")], colours=True) == (0, coloured)
+        code, plain = terminal.run(["env", "NO_COLOR=1", *admin.line("group lag")], colours=True)
+        assert (code, TIME_LAG.sub("", plain)) == (0, TIME_LAG.sub("", coloured)), (plain, coloured)
         assert "total lag 2,548" in coloured, coloured
         assert re.search(r"archive +2 +3 +2\d\d\.\d kB", terminal.run(admin.line("topic list --sizes"))[1]), terminal.screen()
         assert f"{GREEN}healthy" in terminal.run(admin.line("cluster health --wait 150s"), colours=True)[1], terminal.screen()
