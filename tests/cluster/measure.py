@@ -15,7 +15,7 @@ import sys
 import threading
 import time
 from collections import defaultdict
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -113,7 +113,7 @@ class Session:
         version = command([RINGLOG, "--version"])[1].strip()
         rounds = "one round" if self.options.rounds == 1 else f"median of {self.options.rounds} rounds"
         return (f"`cargo xtask cluster {' '.join(sys.argv[1:])}`: {rounds}; {version}, Kafka 4.3.1, "
-                f"etcd 3.4, ZooKeeper 3.8; all on one machine. {datetime.now(timezone.utc):%Y-%m-%d %H:%M} UTC.")
+                f"etcd 3.4, ZooKeeper 3.8; all on one machine. {datetime.now(UTC):%Y-%m-%d %H:%M} UTC.")
 
     def report(self):
         tables = [f"### {row}\n\n{self.figures.table(row, self.options.targets)}" for row in self.options.rows]

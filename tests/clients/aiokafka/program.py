@@ -36,7 +36,7 @@ async def take(consumer, count, seconds=150):
 
     try:
         await asyncio.wait_for(read(), seconds)
-    except asyncio.TimeoutError:
+    except TimeoutError:
         pass
     equal(len(found), count, "number of messages read")
     return found

@@ -1,49 +1,84 @@
 //! Installs libraries and tools with the package managers of Python, JavaScript, Go and Rust.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use super::servers;
 use super::stamp::once;
 use crate::shell::{self, Done};
 
+/// The newest Python for which confluent-kafka 1.9 has a wheel. `ruff.toml` lists the programs that must run on it.
+const OLD_PYTHON: &str = "python=3.10";
+
 /// Creates the virtual environment `.cache/NAME` from the `requirements.txt` of these folders.
 pub fn virtual_environment(name: &str, folders: &[&str]) -> Done {
-    let home = shell::cache().join(name);
     let file_in = |folder| shell::root().join(folder).join("requirements.txt");
     let requirements: Vec<PathBuf> = folders.iter().map(file_in).collect();
+    let home = shell::cache().join(name);
     once(name, &requirements, &home.join("bin/python"), || {
-        shell::run(shell::program("python3").args(["-m", "venv"]).arg(&home))?;
-        let mut pip = shell::program(home.join("bin/pip"));
-        pip.args([
-            "install",
-            "--quiet",
-            "--no-compile",
-            "--disable-pip-version-check",
-        ]);
-        for file in &requirements {
-            pip.arg("-r").arg(file);
-        }
-        shell::run(&mut pip)
+        install_wheels(&home, &[], &requirements)
     })
+}
+
+/// Like [`virtual_environment`], but a release without a wheel for the system's Python gets an older Python.
+pub fn old_client(folder: &str, packages: &[&str], requirements: &[PathBuf]) -> Done {
+    let home = shell::cache().join(folder);
+    once(
+        &folder.replace('/', "-"),
+        requirements,
+        &home.join("bin/python"),
+        || {
+            install_wheels(&home, packages, requirements).or_else(|_no_wheel| {
+                fs::remove_dir_all(&home).map_err(|why| format!("{}: {why}", home.display()))?;
+                servers::conda_forge(folder, &[OLD_PYTHON, "pip"])?;
+                pip(&home, packages, requirements)
+            })
+        },
+    )
+}
+
+fn install_wheels(home: &Path, packages: &[&str], requirements: &[PathBuf]) -> Done {
+    shell::run(
+        shell::program("python3")
+            .args(["-m", "venv", "--clear"])
+            .arg(home),
+    )?;
+    pip(home, packages, requirements)
+}
+
+fn pip(home: &Path, packages: &[&str], requirements: &[PathBuf]) -> Done {
+    let mut pip = shell::program(home.join("bin/python"));
+    pip.args(["-m", "pip", "install", "--quiet", "--no-compile"]);
+    // A build from source would use the librdkafka of the system.
+    pip.args(["--disable-pip-version-check", "--only-binary=confluent-kafka"]);
+    for file in requirements {
+        pip.arg("-r").arg(file);
+    }
+    shell::output(pip.args(packages)).map(drop)
 }
 
 /// Installs the dependencies of a folder's package.json into `.cache/NAME`.
 pub fn node_modules(name: &str, folder: &str) -> Done {
     let manifest = &shell::root().join(folder).join("package.json");
     let home = shell::cache().join(name);
-    once(name, &[manifest.to_owned()], &home.join("node_modules"), || {
-        fs::create_dir_all(&home).map_err(|why| why.to_string())?;
-        fs::copy(manifest, home.join("package.json")).map_err(|why| why.to_string())?;
-        let mut npm = shell::program("npm");
-        npm.current_dir(&home).args([
-            "install",
-            "--no-package-lock",
-            "--no-audit",
-            "--no-fund",
-            "--silent",
-        ]);
-        shell::run(&mut npm)
-    })
+    once(
+        name,
+        std::slice::from_ref(manifest),
+        &home.join("node_modules"),
+        || {
+            fs::create_dir_all(&home).map_err(|why| why.to_string())?;
+            fs::copy(manifest, home.join("package.json")).map_err(|why| why.to_string())?;
+            let mut npm = shell::program("npm");
+            npm.current_dir(&home).args([
+                "install",
+                "--no-package-lock",
+                "--no-audit",
+                "--no-fund",
+                "--silent",
+            ]);
+            shell::run(&mut npm)
+        },
+    )
 }
 
 /// Builds the programs of a Go module into `.cache/OUTPUT` on every run: go's own cache decides what to compile. Optimisation

@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use super::libraries::{cargo_fuzz, go_programs, node_modules, virtual_environment};
+use super::libraries::{cargo_fuzz, go_programs, node_modules, old_client, virtual_environment};
 use super::system::{Remedy, Requirement, file, is_root, program};
 use super::{java, servers, versions};
 use crate::shell::{self, Done};
@@ -53,7 +53,7 @@ const NEEDS: &[Need] = &[
     of_system("package-checkers", PACKAGE_CHECKERS),
     of_system("cross-arm64", CROSS_ARM64),
     cached("python", &[VENV], || virtual_environment("python", &["tests/clients/confluent", "tests/clients/aiokafka"])),
-    cached("python-drills", &[VENV], || virtual_environment("python-drills", &["tests/cluster"])),
+    cached("python-drills", &[VENV, MICROMAMBA], || old_client("python-drills", &[], &[shell::root().join("tests/cluster/requirements.txt")])),
     cached("registry-python", &[VENV], || virtual_environment("registry-python", &["tests/registry/clients/python"])),
     cached("browser", &[VENV, CHROMIUM], || virtual_environment("browser", &["tests/console"])),
     cached("linters", &[VENV], || virtual_environment("linters", &["xtask"])),
@@ -73,7 +73,7 @@ const NEEDS: &[Need] = &[
     cached("java/spark", MAVEN, || java::jars("spark", "tests/mirror/spark", &[])),
     cached("java/tiered", MAVEN, || java::jars("tiered", "tests/tiered/kafka", java::ONLY_LISTED)),
     cached("java/testcontainers", MAVEN, || java::jars("testcontainers", "tests/runtimes", &[])),
-    cached("versions", &[JDK, MVN, VENV, GO], versions::of_gate),
+    cached("versions", &[JDK, MVN, VENV, GO, MICROMAMBA], versions::of_gate),
     cached("versions/all", &[JDK, MVN, VENV, MICROMAMBA], versions::of_soak),
     cached("engines", &[ROOT, MMDEBSTRAP, VENV, program("pgrep", "procps")], || servers::debian_system("engines")),
     cached("guest", &[ROOT, MMDEBSTRAP, program("qemu-system-x86_64", "qemu-system-x86")], || servers::debian_system("guest")),
@@ -94,7 +94,17 @@ const MVN: Requirement = program("mvn", "maven");
 const MAVEN: &[Requirement] = &[JDK, MVN];
 const MMDEBSTRAP: Requirement = program("mmdebstrap", "mmdebstrap");
 const NODE: &[Requirement] = &[program("node", "nodejs"), program("npm", "npm")];
-const PYTHON: Requirement = program("python3", "python3");
+
+const PYTHON: Requirement = Requirement {
+    name: "Python 3.15",
+    is_met: |_| {
+        succeeds(
+            "python3",
+            &["-c", "import sys; sys.exit(sys.version_info < (3, 15))"],
+        )
+    },
+    remedy: Remedy::Advice("as python3 in PATH; Debian's is too old, conda-forge has it"),
+};
 
 /// The PATH of an ordinary user may lack its folder. Only the cases that need root use it.
 const NFTABLES: Requirement = Requirement {
@@ -138,7 +148,7 @@ const ROOT: Requirement = Requirement {
 
 const VENV: Requirement = Requirement {
     name: "Python's module venv",
-    is_met: |_| shell::output(shell::program("python3").args(["-c", "import ensurepip, venv"])).is_ok(),
+    is_met: |_| succeeds("python3", &["-c", "import ensurepip, venv"]),
     remedy: Remedy::Packages("python3-venv"),
 };
 
@@ -182,7 +192,11 @@ const APT: Requirement = Requirement {
 
 /// A Go that is older than a module demands cannot list it, unless it may download a newer one.
 fn has_go() -> bool {
-    shell::output(shell::program("go").args(["list", "-C", "tests/clients/go", "-m"])).is_ok()
+    succeeds("go", &["list", "-C", "tests/clients/go", "-m"])
+}
+
+fn succeeds(program: &str, arguments: &[&str]) -> bool {
+    shell::output(shell::program(program).args(arguments)).is_ok()
 }
 
 #[cfg(test)]
