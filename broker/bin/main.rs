@@ -155,7 +155,7 @@ fn print_parser_output(answer: &clap::Error) -> ExitCode {
 }
 
 fn print_usage_as_json(answer: &clap::Error) -> ExitCode {
-    output::end(&CliError::of_parser(answer));
+    let _replaced_code = output::end(&CliError::of_parser(answer));
     ExitCode::from(2)
 }
 

@@ -90,7 +90,7 @@ fn kill_and_start(cluster: &mut Cluster, seed: u64) -> usize {
 
 /// Changes one topic config after another, each through a random running broker.
 async fn change_for_ever(access: Rc<Access>, took: Rc<RefCell<Vec<Duration>>>) {
-    for number in 0u64.. {
+    for number in 0..u64::MAX {
         let retention = AlterableConfig::default()
             .with_name(StrBytes::from_static_str("retention.ms"))
             .with_config_operation(SET)

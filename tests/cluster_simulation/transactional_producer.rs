@@ -73,7 +73,7 @@ impl TransactionalProducer {
 
     /// Writes one transaction after the other, until the process is killed.
     pub async fn run(mut self) {
-        for number in 0.. {
+        for number in 0..u64::MAX {
             let is_committed = !reactor::random_u64().is_multiple_of(3);
             self.outcomes.borrow_mut().insert(number, None);
             if self.write(number, is_committed).await.is_ok() {

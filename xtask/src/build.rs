@@ -60,7 +60,12 @@ pub fn cross_broker(triple: &str, linker: &str) -> Done<PathBuf> {
         &variable,
         std::env::var_os(&variable).unwrap_or_else(|| linker.into()),
     );
-    shell::run(cargo.args(RELEASE).args(["--target", triple]))?;
+    // The soak's toolchain from conda-forge is older than the one that has built this program.
+    shell::run(
+        cargo
+            .args(RELEASE)
+            .args(["--ignore-rust-version", "--target", triple]),
+    )?;
     Ok(broker_in(&format!("{triple}/release")))
 }
 

@@ -14,12 +14,8 @@ impl Allocator {
     /// Returns to the kernel the pages that any thread has freed about a second ago, or earlier. mimalloc itself does so only when it
     /// frees another page, which a quiet process may never do. Blocking.
     pub fn purge() {
-        // The crate declares this function only with a feature that needs another crate.
-        unsafe extern "C" {
-            fn mi_collect(force: bool);
-        }
         // SAFETY: no pointers, and any thread may call it at any time.
-        unsafe { mi_collect(false) }
+        unsafe { mi::mi_collect(false) }
     }
 }
 

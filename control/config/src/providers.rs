@@ -74,7 +74,7 @@ impl Providers<'_> {
         let (path, file) = place.split_once(':')?;
         let is_declared = self.names().any(|known| known == provider);
         let is_directory = is_declared && matches!(self.class(provider), Ok(Class::Directory));
-        Some(self.allowed_path(provider, path).ok()?.join(file)).filter(|_| is_directory)
+        is_directory.then_some(self.allowed_path(provider, path).ok()?.join(file))
     }
 
     /// `place` is `path:key` or `key`.

@@ -35,7 +35,7 @@ pub(super) fn can_restore(
     let (stored, entries) = read_valid(dir, base_offset)?;
     let kept = entries.partition_point(|entry| entry.last_offset < from);
     let checksums = Checksums::load(dir, base_offset)?;
-    Ok(checksums.allow(kept, stored.chunks_exact(ENTRY_BYTES).nth(kept))
+    Ok(checksums.allow(kept, stored.as_chunks().0.get(kept))
         || found
             .first()
             .is_some_and(|next| checksums.allow(kept, Some(&next.encode()))))

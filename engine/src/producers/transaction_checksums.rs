@@ -28,22 +28,20 @@ pub(crate) struct Checksums(Vec<u32>);
 impl Checksums {
     pub(crate) fn load(dir: &Path, base_offset: Offset) -> io::Result<Checksums> {
         let bytes = read_or_empty(&path(dir, base_offset))?;
-        let fields = bytes.chunks_exact(CHECKSUM_BYTES).filter_map(<[u8]>::first_chunk);
-        Ok(Checksums(
-            fields.map(|field| u32::from_le_bytes(*field)).collect(),
-        ))
+        let fields = bytes.as_chunks::<CHECKSUM_BYTES>().0.iter().copied();
+        Ok(Checksums(fields.map(u32::from_le_bytes).collect()))
     }
 
     /// Whether entry number `at` may have these bytes. `None`: whether the index may end before it.
-    pub(super) fn allow(&self, at: usize, entry: Option<&[u8]>) -> bool {
+    pub(super) fn allow(&self, at: usize, entry: Option<&[u8; ENTRY_BYTES]>) -> bool {
         self.0
             .get(at)
-            .is_none_or(|stored| *stored == UNKNOWN || entry.map(crc32c) == Some(*stored))
+            .is_none_or(|stored| *stored == UNKNOWN || entry.map(|entry| crc32c(entry)) == Some(*stored))
     }
 
     pub(super) fn allow_all(&self, index: &[u8]) -> bool {
-        let mut entries = index.chunks_exact(ENTRY_BYTES);
-        (0..self.0.len()).all(|at| self.allow(at, entries.next()))
+        let (entries, _) = index.as_chunks();
+        (0..self.0.len()).all(|at| self.allow(at, entries.get(at)))
             || planted::is(Bug::TransactionIndexNotChecked)
     }
 
@@ -54,7 +52,11 @@ impl Checksums {
 
 /// Replaces the checksums from entry number `first` on by those of the encoded `entries`.
 pub(super) fn store(dir: &Path, base_offset: Offset, first: u64, entries: &[u8]) {
-    let checksums = entries.chunks_exact(ENTRY_BYTES).map(crc32c);
+    let checksums = entries
+        .as_chunks::<ENTRY_BYTES>()
+        .0
+        .iter()
+        .map(|entry| crc32c(entry));
     let bytes: Vec<u8> = checksums.flat_map(u32::to_le_bytes).collect();
     let (path, position) = (path(dir, base_offset), first * CHECKSUM_BYTES as u64);
     let written = File::open(&path, OpenMode::Create).and_then(|file| {

@@ -41,7 +41,7 @@ pub use handshake::HandshakeError;
 pub use load::{Files, LoadError, Loaded, load};
 pub use offer::{Offer, OfferError};
 pub use principal_rules::{PrincipalRules, PrincipalRulesError};
-pub use provider::{Identity, TlsConfigError};
+pub use provider::{Identity, TlsConfigError, ring_provider};
 pub use rustls::pki_types::CertificateDer;
 pub(crate) use server::{Accepted, Acceptor};
 pub use server::{ClientAuth, TlsServer};

@@ -58,12 +58,21 @@ impl From<rustls::Error> for TlsConfigError {
     }
 }
 
+/// The algorithms of ring, the one provider of cryptography in the program (`deny.toml`).
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, so clients negotiate a classical one"
+)]
+pub fn ring_provider() -> CryptoProvider {
+    ring::default_provider()
+}
+
 pub(super) fn provider(offer: &Offer) -> Arc<CryptoProvider> {
     Arc::new(CryptoProvider {
         cipher_suites: offer.cipher_suites.clone(),
         secure_random: &ReactorRandom,
         signature_verification_algorithms: *ALGORITHMS,
-        ..ring::default_provider()
+        ..ring_provider()
     })
 }
 

@@ -9,13 +9,14 @@ use rustls::SignatureScheme;
 use rustls::crypto::WebPkiSupportedAlgorithms;
 use rustls::pki_types::{AlgorithmIdentifier, InvalidSignature, SignatureVerificationAlgorithm, alg_id};
 
+use super::provider::ring_provider;
 use super::version_1::AnyVersion;
 
 type Algorithm = &'static dyn SignatureVerificationAlgorithm;
 
 /// rustls wants lists that live for ever. They are made once.
 pub(super) static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> = LazyLock::new(|| {
-    let of_ring = rustls::crypto::ring::default_provider().signature_verification_algorithms;
+    let of_ring = ring_provider().signature_verification_algorithms;
     let of_issuers = of_ring
         .all
         .iter()

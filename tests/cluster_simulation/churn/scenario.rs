@@ -122,7 +122,7 @@ impl Waves {
         let left = Rc::new(Cell::new(0));
         let wanted = left.clone();
         let process = cluster.world.start(host, "applications", async move {
-            for number in 0.. {
+            for number in 0..usize::MAX {
                 while wanted.get() == 0 {
                     reactor::sleep(Duration::from_secs(1)).await;
                 }

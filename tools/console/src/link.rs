@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Display};
 
-use maud::{Markup, Render, html};
+use maud::{Html, Output, ToHtml, html};
 
 use crate::fields::ENCODED;
 
@@ -61,7 +61,7 @@ impl Link {
     }
 
     /// The query as hidden fields, for a form whose method is GET.
-    pub fn hidden_fields(&self) -> Markup {
+    pub fn hidden_fields(&self) -> Html {
         let is_fragile = |value: &str| value.is_empty() || value.contains(char::is_control);
         let encoded = |name: &str, value: &str| {
             let mut query = form_urlencoded::Serializer::new(String::new());
@@ -90,9 +90,9 @@ impl Display for Link {
     }
 }
 
-impl Render for Link {
-    fn render_to(&self, buffer: &mut String) {
-        self.to_string().render_to(buffer);
+impl ToHtml for Link {
+    fn append_html_to(&self, output: &mut Output) {
+        output.push(format_args!("{self}"));
     }
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{LocalBoxFuture, Shared};
-use maud::{Markup, html};
+use maud::{Html, html};
 use reactor::{Instant, Task};
 
 use crate::failure::Failure;
@@ -109,7 +109,7 @@ pub fn value<T>(answer: &Option<Rc<Answer<T>>>) -> Option<&T> {
 }
 
 /// Says why `what` is missing or old, if it is.
-pub fn remark<T>(what: &str, answer: Option<&Answer<T>>) -> Markup {
+pub fn remark<T>(what: &str, answer: Option<&Answer<T>>) -> Html {
     let age = answer.map(|answer| reactor::now().saturating_since(answer.taken));
     let text = match (answer.map(|answer| &answer.result), age) {
         (Some(Err(failure)), _) => format!("unavailable ({})", failure.message),

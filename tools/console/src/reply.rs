@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use bytes::Bytes;
 use futures_util::stream::LocalBoxStream;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 
 use crate::failure::Failure;
@@ -41,12 +41,12 @@ pub struct Notice {
 pub struct Page {
     pub title: String,
     /// Beside the title: a state, or a few facts.
-    pub summary: Markup,
+    pub summary: Html,
     /// The buttons at the top.
-    pub actions: Markup,
+    pub actions: Html,
     /// Other views of the same object.
     pub tabs: Vec<(&'static str, Link)>,
-    pub body: Markup,
+    pub body: Html,
     /// The command that shows the same, and its JSON.
     pub command: String,
     pub json: Value,
@@ -55,7 +55,7 @@ pub struct Page {
 }
 
 impl Page {
-    pub fn new(title: impl Into<String>, command: impl Display, json: Value, body: Markup) -> Page {
+    pub fn new(title: impl Into<String>, command: impl Display, json: Value, body: Html) -> Page {
         Page {
             title: title.into(),
             summary: html! {},
@@ -68,11 +68,11 @@ impl Page {
         }
     }
 
-    pub fn summary(self, summary: Markup) -> Page {
+    pub fn summary(self, summary: Html) -> Page {
         Page { summary, ..self }
     }
 
-    pub fn actions(self, actions: Markup) -> Page {
+    pub fn actions(self, actions: Html) -> Page {
         Page { actions, ..self }
     }
 

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue, StatusCode, header};
-use maud::Markup;
+use maud::Html;
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
@@ -82,7 +82,7 @@ fn as_json(status: StatusCode, value: &Value) -> Response {
     )
 }
 
-pub fn as_html(status: StatusCode, page: Markup) -> Response {
+pub fn as_html(status: StatusCode, page: Html) -> Response {
     let body = Body::Whole(page.into_string().into());
     with(status, "text/html; charset=utf-8", body)
 }

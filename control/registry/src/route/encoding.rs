@@ -19,10 +19,12 @@ pub(super) fn to_utf_8(body: &[u8]) -> Result<Cow<'_, [u8]>, Refusal> {
 }
 
 fn utf_16(body: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {
-    let units = body.chunks_exact(2);
-    let is_whole = units.remainder().is_empty();
-    let characters = char::decode_utf16(units.map(|pair| unit([pair[0], pair[1]])));
-    characters.collect::<Result<_, _>>().ok().filter(|_| is_whole)
+    let (pairs, []) = body.as_chunks() else {
+        return None;
+    };
+    char::decode_utf16(pairs.iter().copied().map(unit))
+        .collect::<Result<_, _>>()
+        .ok()
 }
 
 fn utf_32(body: &[u8], unit: fn([u8; 4]) -> u32) -> Option<String> {

@@ -31,7 +31,8 @@ pub struct ReusedLength {
 
 impl ReusedLength {
     pub fn parse(bytes: &[u8]) -> Option<ReusedLength> {
-        bytes.chunks_exact(COPY_BYTES).take(2).find_map(|copy| {
+        let (copies, _) = bytes.as_chunks::<COPY_BYTES>();
+        copies.iter().take(2).find_map(|copy| {
             let field = |at: usize| copy.get(at..)?.first_chunk().copied();
             let length = ReusedLength {
                 base_offset: Offset(i64::from_le_bytes(field(12)?)),

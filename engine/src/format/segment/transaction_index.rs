@@ -107,7 +107,8 @@ pub(crate) fn parse_into(
     entries: &mut Vec<AbortedTransaction>,
     bytes: &[u8],
 ) -> Result<(), TransactionIndexError> {
-    for (index, mut fields) in bytes.chunks_exact(ENTRY_BYTES).enumerate() {
+    for (index, entry) in bytes.as_chunks::<ENTRY_BYTES>().0.iter().enumerate() {
+        let mut fields = entry.as_slice();
         let found = fields.get_i16();
         if found != VERSION {
             return Err(TransactionIndexError::Version { index, found });

@@ -52,7 +52,7 @@ impl<'a> Clients<'a> {
         service: RemoteService,
         bucket: &'a str,
     ) -> Result<Clients<'a>, OpenError> {
-        let _is_installed_already = rustls::crypto::ring::default_provider().install_default();
+        let _is_installed_already = net::tls::ring_provider().install_default();
         let Some(credentials) = &store.credentials else {
             return Err(OpenError::Credentials("the bucket needs credentials"));
         };

@@ -25,7 +25,7 @@ impl Proxies {
             Some(url) => Matcher::builder()
                 .all(url.clone())
                 .no(excluded.unwrap_or_default())
-                .build(),
+                .build_lossy(),
             None => Matcher::from_env(),
         };
         Proxies { own_url, matcher }

@@ -126,7 +126,7 @@ impl Health {
 /// The status decides the exit code, also if the reader of the output has gone.
 pub(super) fn unhealthy(status: Status) -> CliError {
     if let Err(error) = output::result() {
-        output::end(&error);
+        let _replaced_code = output::end(&error);
     }
     CliError::Unhealthy(status)
 }

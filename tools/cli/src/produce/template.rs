@@ -17,7 +17,7 @@ impl Template {
         let mut pieces = Format::parse(text)?.0;
         if let Some(Piece::Text(last)) = pieces.last_mut() {
             // in this order, the end of CRLF
-            for end in [b'\n', b'\r'] {
+            for end in *b"\n\r" {
                 last.pop_if(|byte| *byte == end);
             }
         }

@@ -33,7 +33,7 @@ pub fn read(path: &Path) -> Result<String, CliError> {
 /// Reads UTF-8 and UTF-16. A schema begins with an ASCII character, so a zero beside it shows UTF-16 without a byte order mark.
 fn decode(bytes: &[u8]) -> Result<String, String> {
     let utf_16 = |unit: fn([u8; 2]) -> u16| {
-        let units = Vec::from_iter(bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])));
+        let units = Vec::from_iter(bytes.as_chunks().0.iter().copied().map(unit));
         let text = String::from_utf16(&units)
             .ok()
             .filter(|_| units.len() * 2 == bytes.len());

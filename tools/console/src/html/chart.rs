@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use chart::{Scale, Svg};
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use operations::time;
 use serde_json::{Value, json};
 
@@ -22,16 +22,16 @@ pub struct Series<'a> {
 }
 
 /// The legend shows the last value of each line. The style sheet has colours for six lines.
-pub fn lines(title: &str, series: &[Series<'_>], unit: fn(u64) -> String) -> Markup {
+pub fn lines(title: &str, series: &[Series<'_>], unit: fn(u64) -> String) -> Html {
     draw(title, series, unit, round_up)
 }
 
 /// Like [`lines`], of ages in milliseconds.
-pub fn ages(title: &str, series: &[Series<'_>]) -> Markup {
+pub fn ages(title: &str, series: &[Series<'_>]) -> Html {
     draw(title, series, super::age, round_up_age)
 }
 
-fn draw(title: &str, series: &[Series<'_>], unit: fn(u64) -> String, round_up: fn(u64) -> u64) -> Markup {
+fn draw(title: &str, series: &[Series<'_>], unit: fn(u64) -> String, round_up: fn(u64) -> u64) -> Html {
     let points = || series.iter().flat_map(|series| &series.points);
     let end = points().map(|(ms, _)| *ms).max().unwrap_or_else(reactor::wall_ms);
     let start = points().map(|(ms, _)| *ms).fold(end - SPAN_MS_MIN, i64::min);
@@ -97,7 +97,7 @@ fn draw(title: &str, series: &[Series<'_>], unit: fn(u64) -> String, round_up: f
             div.plot {
                 span.top { (unit(top)) }
                 div.canvas {
-                    (PreEscaped(svg.finish()))
+                    (Html::from_already_escaped(svg.finish()))
                     @if points().next().is_some() { (reading(series, &moments)) }
                 }
             }
@@ -107,7 +107,7 @@ fn draw(title: &str, series: &[Series<'_>], unit: fn(u64) -> String, round_up: f
 }
 
 /// The script fills it with the values under the pointer.
-fn reading(series: &[Series<'_>], moments: &Value) -> Markup {
+fn reading(series: &[Series<'_>], moments: &Value) -> Html {
     html! {
         div.reading data-moments=(moments.to_string()) hidden {
             @for at in 0..series.len() { span class={ "dot line-" (at % 6) } {} }

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::link::Link;
 use crate::visit::Visit;
@@ -52,7 +52,7 @@ impl<'a> Action<'a> {
     }
 
     /// The button and its dialog. Nothing for a user who may not change anything.
-    pub fn dialog(&self, visit: &Visit, title: &str, fields: Markup) -> Markup {
+    pub fn dialog(&self, visit: &Visit, title: &str, fields: Html) -> Html {
         if !visit.rights.may_change {
             return html! {};
         }
@@ -71,11 +71,11 @@ impl<'a> Action<'a> {
     }
 
     /// The form alone, such as below a preview.
-    pub fn inline(&self, visit: &Visit, fields: Markup) -> Markup {
+    pub fn inline(&self, visit: &Visit, fields: Html) -> Html {
         html! { @if visit.rights.may_change { (self.form(fields, html! {})) } }
     }
 
-    fn form(&self, fields: Markup, cancel: Markup) -> Markup {
+    fn form(&self, fields: Html, cancel: Html) -> Html {
         let is_preview = self.method == "get";
         let class = if self.class == "destructive" && !is_preview {
             "destructive filled"
@@ -94,16 +94,16 @@ impl<'a> Action<'a> {
 }
 
 /// A control with its label, and a hint below it unless that is empty.
-pub fn field(label: &str, control: Markup, hint: &str) -> Markup {
+pub fn field(label: &str, control: Html, hint: &str) -> Html {
     html! { div.field { label { span { (label) } (control) } @if !hint.is_empty() { small { (hint) } } } }
 }
 
 /// A line of text that may stay empty. `example` shows while it is.
-pub fn text(name: &str, value: &str, example: &str) -> Markup {
+pub fn text(name: &str, value: &str, example: &str) -> Html {
     html! { input name=(name) value=(value) placeholder=(example) autocomplete="off" spellcheck="false"; }
 }
 
-pub fn required(name: &str, value: &str, example: &str) -> Markup {
+pub fn required(name: &str, value: &str, example: &str) -> Html {
     html! { input name=(name) value=(value) placeholder=(example) autocomplete="off" spellcheck="false" required; }
 }
 
@@ -112,7 +112,7 @@ pub fn select(
     name: &str,
     chosen: &str,
     choices: impl IntoIterator<Item = (impl Display, impl Display)>,
-) -> Markup {
+) -> Html {
     html! {
         select name=(name) {
             @for (value, label) in choices {
@@ -123,6 +123,6 @@ pub fn select(
     }
 }
 
-pub fn checkbox(name: &str, is_ticked: bool, label: &str) -> Markup {
+pub fn checkbox(name: &str, is_ticked: bool, label: &str) -> Html {
     html! { label.check { input type="checkbox" name=(name) value="1" checked[is_ticked]; (label) } }
 }

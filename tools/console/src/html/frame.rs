@@ -1,6 +1,6 @@
 //! The frame around every page: the navigation, the heading, and the equivalent command.
 
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 use super::{command_line, name, paragraphs};
 use crate::assets;
@@ -11,7 +11,7 @@ use crate::reply::{Notice, Page};
 use crate::route::{Kind, Section};
 use crate::visit::Visit;
 
-pub fn page(visit: &Visit, page: &Page, notice: Option<&Notice>) -> Markup {
+pub fn page(visit: &Visit, page: &Page, notice: Option<&Notice>) -> Html {
     let content = html! {
         header.heading {
             div {
@@ -47,7 +47,7 @@ pub fn page(visit: &Visit, page: &Page, notice: Option<&Notice>) -> Markup {
     )
 }
 
-pub fn failure(visit: &Visit, failure: &Failure) -> Markup {
+pub fn failure(visit: &Visit, failure: &Failure) -> Html {
     framed(
         visit,
         failure.title(),
@@ -55,7 +55,7 @@ pub fn failure(visit: &Visit, failure: &Failure) -> Markup {
     )
 }
 
-pub fn explanation(failure: &Failure) -> Markup {
+pub fn explanation(failure: &Failure) -> Html {
     html! {
         div.empty.failure role="alert" {
             h1 { (failure.title()) }
@@ -66,7 +66,7 @@ pub fn explanation(failure: &Failure) -> Markup {
 }
 
 /// A page without navigation, for a user who has not been admitted.
-pub fn bare(title: &str, cluster_name: Option<&str>, content: Markup) -> Markup {
+pub fn bare(title: &str, cluster_name: Option<&str>, content: Html) -> Html {
     document(
         title,
         cluster_name,
@@ -74,7 +74,7 @@ pub fn bare(title: &str, cluster_name: Option<&str>, content: Markup) -> Markup 
     )
 }
 
-fn framed(visit: &Visit, title: &str, main: Markup) -> Markup {
+fn framed(visit: &Visit, title: &str, main: Html) -> Html {
     let current = section_of(visit).map(|section| section.name);
     let is_offered =
         |section: &&&Section| section.routes[0].kind != Kind::Records || visit.rights.may_read_records;
@@ -106,7 +106,7 @@ fn framed(visit: &Visit, title: &str, main: Markup) -> Markup {
     document(title, Some(&visit.cluster_name), body)
 }
 
-fn document(title: &str, cluster_name: Option<&str>, body: Markup) -> Markup {
+fn document(title: &str, cluster_name: Option<&str>, body: Html) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -123,7 +123,7 @@ fn document(title: &str, cluster_name: Option<&str>, body: Markup) -> Markup {
     }
 }
 
-fn brand(cluster_name: Option<&str>) -> Markup {
+fn brand(cluster_name: Option<&str>) -> Html {
     html! {
         div.identity {
             a.brand href="./" { img src=(assets::address("icon.svg")) alt="" width="20" height="20"; "ringlog" }

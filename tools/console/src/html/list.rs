@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::rc::Rc;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::number;
 
 use super::{link, moment, none, zone};
@@ -26,7 +26,7 @@ struct Table<'a> {
     rows: Vec<usize>,
     columns: Vec<Column<'a>>,
     first_order: Option<&'static str>,
-    controls: Option<(&'static [&'static str], Markup)>,
+    controls: Option<(&'static [&'static str], Html)>,
 }
 
 struct Column<'a> {
@@ -34,7 +34,7 @@ struct Column<'a> {
     key: Key<'a>,
     is_short: bool,
     is_ahead: bool,
-    cell: Box<dyn Fn(usize) -> Markup + 'a>,
+    cell: Box<dyn Fn(usize) -> Html + 'a>,
 }
 
 enum Key<'a> {
@@ -63,7 +63,7 @@ impl<'a, T> List<'a, T> {
         self,
         label: &'static str,
         text: impl Fn(&'a T) -> &'a str + 'a,
-        cell: impl Fn(&'a T) -> Markup + 'a,
+        cell: impl Fn(&'a T) -> Html + 'a,
     ) -> Self {
         let key = Key::Text(self.by_index(text));
         self.with(label, key, cell)
@@ -74,7 +74,7 @@ impl<'a, T> List<'a, T> {
         self,
         label: &'static str,
         text: impl Fn(&'a T) -> &'a str + 'a,
-        cell: impl Fn(&'a T) -> Markup + 'a,
+        cell: impl Fn(&'a T) -> Html + 'a,
     ) -> Self {
         let mut list = self.text(label, text, cell);
         if let Some(column) = list.table.columns.last_mut() {
@@ -102,14 +102,14 @@ impl<'a, T> List<'a, T> {
         self,
         label: &'static str,
         number: impl Fn(&'a T) -> Option<u64> + 'a,
-        cell: impl Fn(&'a T) -> Markup + 'a,
+        cell: impl Fn(&'a T) -> Html + 'a,
     ) -> Self {
         let key = Key::Number(self.by_index(number));
         self.with(label, key, cell)
     }
 
     /// A column that is neither searched nor sorted. One without a label holds the buttons of each row.
-    pub fn column(self, label: &'static str, cell: impl Fn(&'a T) -> Markup + 'a) -> Self {
+    pub fn column(self, label: &'static str, cell: impl Fn(&'a T) -> Html + 'a) -> Self {
         self.with(label, Key::None, cell)
     }
 
@@ -146,17 +146,17 @@ impl<'a, T> List<'a, T> {
     }
 
     /// Further controls beside the search field, and the names of their fields.
-    pub fn controls(mut self, fields: &'static [&'static str], controls: Markup) -> Self {
+    pub fn controls(mut self, fields: &'static [&'static str], controls: Html) -> Self {
         self.table.controls = Some((fields, controls));
         self
     }
 
     /// `empty` stands in place of a list without any row.
-    pub fn render(self, visit: &Visit, empty: Markup) -> Markup {
+    pub fn render(self, visit: &Visit, empty: Html) -> Html {
         self.table.render(visit, empty)
     }
 
-    fn with(mut self, label: &'static str, key: Key<'a>, cell: impl Fn(&'a T) -> Markup + 'a) -> Self {
+    fn with(mut self, label: &'static str, key: Key<'a>, cell: impl Fn(&'a T) -> Html + 'a) -> Self {
         self.table.add(label, key, self.by_index(cell));
         self
     }
@@ -168,7 +168,7 @@ impl<'a, T> List<'a, T> {
 }
 
 impl<'a> Table<'a> {
-    fn add(&mut self, label: &'static str, key: Key<'a>, cell: Box<dyn Fn(usize) -> Markup + 'a>) {
+    fn add(&mut self, label: &'static str, key: Key<'a>, cell: Box<dyn Fn(usize) -> Html + 'a>) {
         self.columns.push(Column {
             label,
             key,
@@ -178,7 +178,7 @@ impl<'a> Table<'a> {
         });
     }
 
-    fn render(mut self, visit: &Visit, empty: Markup) -> Markup {
+    fn render(mut self, visit: &Visit, empty: Html) -> Html {
         let state = State::of(self.noun, self.first_order, visit);
         let total = self.rows.len();
         self.search(&state.search);
@@ -297,7 +297,7 @@ impl State {
         self.here.clone().without(&self.field("page"))
     }
 
-    fn toolbar(&self, controls: Option<&(&[&str], Markup)>) -> Markup {
+    fn toolbar(&self, controls: Option<&(&[&str], Html)>) -> Html {
         let fields = controls.iter().flat_map(|(fields, _)| fields.iter());
         let kept = fields.fold(self.first_page(), |link, field| link.without(field));
         let label = format!("Search {}", self.noun);
@@ -312,7 +312,7 @@ impl State {
         }
     }
 
-    fn heading(&self, column: &Column<'_>) -> Markup {
+    fn heading(&self, column: &Column<'_>) -> Html {
         let Column { label, is_ahead, .. } = *column;
         let Some(sorted) = column.key.kind() else {
             let has_zone = matches!(column.key, Key::Moment);
@@ -332,7 +332,7 @@ impl State {
         html! { th.number[is_number] scope="col" aria-sort=[order] data-ahead[is_ahead] { a href=(to) { (label) } } }
     }
 
-    fn pager(&self, page: usize, first: usize, last: usize, count: usize) -> Markup {
+    fn pager(&self, page: usize, first: usize, last: usize, count: usize) -> Html {
         let to = |page: usize| self.first_page().with(&self.field("page"), page);
         let grouped = |count: usize| number::grouped(count as u64);
         html! {

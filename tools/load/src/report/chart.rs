@@ -1,7 +1,7 @@
 //! Draws one chart of the report: a line for each run, over the shaded times of its warm-up and its stalls.
 
 use chart::{Anchor, Point, Scale, Svg};
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 
 use super::axis::Axis;
 
@@ -40,7 +40,7 @@ pub fn range(lines: &[Line], coordinate: fn(Point) -> f64) -> (f64, f64) {
 }
 
 impl Chart<'_> {
-    pub fn draw(&self) -> Markup {
+    pub fn draw(&self) -> Html {
         let [left, right, top, bottom] = MARGINS;
         let (right, bottom) = (WIDTH - right, HEIGHT - bottom);
         let scale = |axis: &Axis, coordinates| Scale {
@@ -94,6 +94,6 @@ impl Chart<'_> {
                 }
             });
         }
-        html! { figure.card { figcaption { (self.title) } (PreEscaped(svg.finish())) } }
+        html! { figure.card { figcaption { (self.title) } (Html::from_already_escaped(svg.finish())) } }
     }
 }

@@ -1,6 +1,6 @@
 //! The charts of one side of the runs: of their producers, or of their consumers.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 
 use super::axis::{Axis, nines};
@@ -8,7 +8,7 @@ use super::chart::{Chart, Line, Shade, range};
 use super::list;
 
 /// `sides` has the figures of each run. `latency` names the start and the end of what was timed.
-pub fn draw(sides: &[&Value], latency: &str) -> Markup {
+pub fn draw(sides: &[&Value], latency: &str) -> Html {
     let lines = |line: &dyn Fn(&Value) -> Line| Vec::from_iter(sides.iter().map(|side| line(side)));
     let throughput = lines(&|side| steps(side, "mb_per_s", |mb| mb));
     let p99 = lines(&|side| steps(side, "p99_us", logarithm));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use serde_json::Value;
 
 use super::table::{self, Row};
@@ -10,7 +10,7 @@ use super::{Measured, curves, list, results, settings};
 
 const STYLE: &str = include_str!("style.css");
 
-pub fn draw(runs: &[Measured]) -> Markup {
+pub fn draw(runs: &[Measured]) -> Html {
     let names = Vec::from_iter(runs.iter().map(|run| run.name.as_str()));
     let own = Vec::from_iter(runs.iter().map(|run| &run.json));
     let part = |key: &str| Vec::from_iter(own.iter().map(|json| &json[key]));
@@ -31,7 +31,7 @@ pub fn draw(runs: &[Measured]) -> Markup {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 title { "Benchmark: " (names.join(", ")) }
-                style { (PreEscaped(STYLE)) }
+                style { (Html::from_already_escaped_const(STYLE)) }
             }
             body {
                 h1 { "Benchmark results" }
@@ -60,7 +60,7 @@ pub fn draw(runs: &[Measured]) -> Markup {
 }
 
 /// The reasons not to take the figures at their face value.
-fn caveats(runs: &[Measured], summary: &[Row]) -> Markup {
+fn caveats(runs: &[Measured], summary: &[Row]) -> Html {
     let unequal = Vec::from_iter(
         summary
             .iter()

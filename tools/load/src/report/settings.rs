@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use cli::output::{number, time};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 
 use super::table::Row;
@@ -140,7 +140,7 @@ pub fn all(settings: &[&Value]) -> Vec<Row> {
         let entries = entries.filter(|(key, value)| !value.is_object() && *key != "started_unix_ms");
         for key in BTreeSet::from_iter(entries.map(|(key, _)| key)) {
             let values = Vec::from_iter(objects.iter().map(|object| text((*object)?.get(key))));
-            let cell = |value: &Option<String>| -> Markup {
+            let cell = |value: &Option<String>| -> Html {
                 html! { (value.as_deref().unwrap_or("-")) }
             };
             let name = if place.is_empty() && key == "version" {

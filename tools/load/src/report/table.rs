@@ -1,14 +1,14 @@
 //! A table of the report, with a column for each run.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub struct Row {
     pub name: String,
-    pub cells: Vec<Markup>,
+    pub cells: Vec<Html>,
     pub is_marked: bool,
 }
 
-pub fn draw(title: &str, class: &str, runs: &[&str], rows: &[Row]) -> Markup {
+pub fn draw(title: &str, class: &str, runs: &[&str], rows: &[Row]) -> Html {
     html! {
         div.card.scroll {
             table class=(class) {
@@ -24,6 +24,6 @@ pub fn draw(title: &str, class: &str, runs: &[&str], rows: &[Row]) -> Markup {
 }
 
 /// The name of a run, behind a piece of its line.
-pub fn legend(at: usize, run: &str) -> Markup {
+pub fn legend(at: usize, run: &str) -> Html {
     html! { span class={"legend run" (at)} { (run) } }
 }

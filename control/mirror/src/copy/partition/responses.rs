@@ -201,7 +201,7 @@ impl PartitionCopy {
             self.handle_short(now, None, log);
         } else if epoch == asked {
             // A leader that has lost records of its own epoch may have written others in their place since.
-            self.diverge(now, Some(common_end).filter(|_| epoch != self.source_epoch), log);
+            self.diverge(now, (epoch != self.source_epoch).then_some(common_end), log);
         } else {
             let (own, own_end) = log.end_of_epoch(epoch).unwrap_or((epoch, self.log.start));
             let end = common_end.min(own_end);

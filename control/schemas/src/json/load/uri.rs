@@ -49,7 +49,7 @@ pub(super) fn percent_decode(text: &str) -> String {
             .map(|(digits, rest)| (u8::from_str_radix(digits, 16), rest))
         {
             Some((Ok(byte), rest)) => bytes.extend([byte].into_iter().chain(rest.bytes())),
-            _ => bytes.extend([b'%'].into_iter().chain(part.bytes())),
+            _ => bytes.extend(std::iter::once(b'%').chain(part.bytes())),
         }
     }
     String::from_utf8_lossy(&bytes).into_owned()

@@ -1,6 +1,6 @@
 //! Adds access control entries, and removes one.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::acl::{self, Entry, Rights, flag_value};
 use types::{PatternType, ResourceType};
 
@@ -15,7 +15,7 @@ use crate::reply::Outcome;
 use crate::visit::Visit;
 
 /// One dialog for each role of `acl add`, and one for a single entry.
-pub fn dialogs(visit: &Visit, principal: &str) -> Markup {
+pub fn dialogs(visit: &Visit, principal: &str) -> Html {
     let who = form::field(
         "Principal",
         form::required("principal", principal, "User:alice"),
@@ -95,7 +95,7 @@ pub async fn add(visit: &Visit) -> Outcome {
     tabs::done("acls", text, command, answer)
 }
 
-pub fn remove_button(visit: &Visit, row: &Entry) -> Markup {
+pub fn remove_button(visit: &Visit, row: &Entry) -> Html {
     let is_prefixed = row.is_prefixed();
     // `acl remove` cannot name such an entry of another tool, and would remove the literal one.
     if is_prefixed && row.resource_type == ResourceType::Cluster.name() {

@@ -1,7 +1,7 @@
 //! The newest events of the audit topic.
 
 use client::Resource;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::audit::{Audit, Event, LAST_MAX};
 use operations::{Answer, CommandLine, configs, number, time};
 
@@ -62,7 +62,7 @@ fn switch_on() -> configs::Set {
     }
 }
 
-fn off(visit: &Visit) -> Markup {
+fn off(visit: &Visit) -> Html {
     let advice = html! {
         p { "The brokers can record who changes topics, configs, users and ACLs, and whom they refuse. It needs no restart." }
         (Action::new("Switch auditing on", Link::to("start-audit")).inline(visit, html! {}))
@@ -97,7 +97,7 @@ impl Row<'_> {
     }
 }
 
-fn table(visit: &Visit, events: &[Event], last: u64) -> Markup {
+fn table(visit: &Visit, events: &[Event], last: u64) -> Html {
     let rows: Vec<Row<'_>> = events.iter().rev().map(Row::of).collect();
     let counts = COUNTS.map(|count| (count, format!("the newest {}", number::grouped(count))));
     let controls = html! {
@@ -119,7 +119,7 @@ fn table(visit: &Visit, events: &[Event], last: u64) -> Markup {
         .render(visit, html::empty("No events yet", waiting))
 }
 
-fn outcome(event: &Event) -> Markup {
+fn outcome(event: &Event) -> Html {
     let outcome = text(&event.outcome);
     let tone = match outcome {
         "changed" => Tone::Good,
@@ -131,18 +131,18 @@ fn outcome(event: &Event) -> Markup {
     html! { (html::badge(tone, outcome)) @if let Some(times) = times { " " small { "× " (number::grouped(times)) } } }
 }
 
-fn who(event: &Event) -> Markup {
+fn who(event: &Event) -> Html {
     html! {
         div.who { (html::optional(event.principal.as_ref())) }
         small { (html::optional(event.host.as_ref())) @if let Some(id) = &event.client_id { " · " (html::name(id)) } }
     }
 }
 
-fn operation(event: &Event) -> Markup {
+fn operation(event: &Event) -> Html {
     html! { div { (html::name(&label(text(&event.operation)))) } small { (html::optional(event.api.as_ref())) } }
 }
 
-fn resource(event: &Event) -> Markup {
+fn resource(event: &Event) -> Html {
     let details = text(&event.details);
     let shown: String = details.chars().take(DETAILS_CHARS_MAX).collect();
     html! {

@@ -1,6 +1,6 @@
 //! May this user do that, and by which entry?
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::acl::{Check, Checked, Entry, parse_principal};
 use serde_json::Value;
 use types::AclOperation;
@@ -43,12 +43,12 @@ fn command(query: &Fields) -> Result<Check, Failure> {
     })
 }
 
-fn invitation() -> Markup {
+fn invitation() -> Html {
     let advice = html! { p { "The answer comes from the rules that the brokers apply, and names the entry that decides." } };
     html::empty("May this user do that?", advice)
 }
 
-fn question(query: &Fields) -> Markup {
+fn question(query: &Fields) -> Html {
     let given = |name| query.get(name).unwrap_or_default();
     html! {
         form.card.toolbar.question action=(Link::to("check")) {
@@ -62,7 +62,7 @@ fn question(query: &Fields) -> Markup {
     }
 }
 
-fn verdict(visit: &Visit, checked: &Checked) -> Markup {
+fn verdict(visit: &Visit, checked: &Checked) -> Html {
     let (tone, title) = match checked.is_allowed {
         true => (Tone::Good, "Allowed"),
         false => (Tone::Bad, "Denied"),

@@ -1,6 +1,6 @@
 //! Access control entries: their table, and the fields that name a principal, an operation and a resource.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::acl::{Entry, Resource, flag_value, parse_operation};
 use types::{AclOperation, CLUSTER_NAME, PermissionType, ResourceType};
 
@@ -46,7 +46,7 @@ pub fn table<'a>(noun: &'static str, entries: &'a [Entry]) -> List<'a, Entry> {
         )
 }
 
-fn name(row: &Entry) -> Markup {
+fn name(row: &Entry) -> Html {
     html! {
         (html::name(&row.name))
         @if row.is_prefixed() {
@@ -62,7 +62,7 @@ pub fn label(name: &str) -> String {
     name.to_ascii_lowercase().replace('_', " ")
 }
 
-pub fn operation_field(chosen: &str, is_offered: fn(AclOperation) -> bool) -> Markup {
+pub fn operation_field(chosen: &str, is_offered: fn(AclOperation) -> bool) -> Html {
     let operations = AclOperation::VALUES
         .iter()
         .filter(|operation| is_offered(**operation));
@@ -70,7 +70,7 @@ pub fn operation_field(chosen: &str, is_offered: fn(AclOperation) -> bool) -> Ma
     form::field("Operation", form::select("operation", chosen, choices), "")
 }
 
-pub fn type_field(chosen: &str) -> Markup {
+pub fn type_field(chosen: &str) -> Html {
     let choices = ResourceType::VALUES
         .iter()
         .map(|of| (flag_value(of.name()), label(of.name())));
@@ -107,7 +107,7 @@ pub fn operation(fields: &Fields) -> Result<AclOperation, Failure> {
     )
 }
 
-pub fn no_authorizer() -> Markup {
+pub fn no_authorizer() -> Html {
     let advice = html! {
         p { "Every client may do everything. To enable authorization, restart all brokers with these properties. \"Securing a running cluster\" in docs/operate/secure-cluster.md has an order that locks nobody out." }
         pre.properties { "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:admin" }

@@ -2,7 +2,7 @@
 
 use client::{Activity, Throttled};
 use futures_util::future::join;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::number;
 use operations::quota::{self, Entity, IP, PARTS, Quota, parse_quota, quota_names};
 
@@ -37,7 +37,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     Ok(page.live().into())
 }
 
-fn table<'a>(visit: &'a Visit, quotas: &'a [Quota]) -> Markup {
+fn table<'a>(visit: &'a Visit, quotas: &'a [Quota]) -> Html {
     let advice = html! {
         p { "A quota limits what a user or an application may use of each broker. A client above it is slowed down, and loses nothing." }
         (html::command_line("ringlog quota set --user alice producer_byte_rate=10MB"))
@@ -58,7 +58,7 @@ fn table<'a>(visit: &'a Visit, quotas: &'a [Quota]) -> Markup {
         .render(visit, html::empty("No quotas yet", advice))
 }
 
-fn limit(row: &Quota) -> Markup {
+fn limit(row: &Quota) -> Html {
     let value = quota::number(row.value);
     match (row.key.as_str(), value.as_u64()) {
         ("producer_byte_rate" | "consumer_byte_rate", Some(bytes)) => html! {
@@ -69,12 +69,12 @@ fn limit(row: &Quota) -> Markup {
     }
 }
 
-fn limit_field(value: &str) -> Markup {
+fn limit_field(value: &str) -> Html {
     let hint = "Bytes per second (also 10MB), per cent of one core, or partitions or connections per second.";
     form::field("Limit", form::required("value", value, "10MB"), hint)
 }
 
-fn dialog(visit: &Visit) -> Markup {
+fn dialog(visit: &Visit) -> Html {
     let fields = html! {
         p.muted { "Name a user, a client id, or both. A default applies to each one without a quota of its own. An address has only connection_creation_rate." }
         @for (label, (part, default)) in LABELS.into_iter().zip(PARTS) {
@@ -91,7 +91,7 @@ fn dialog(visit: &Visit) -> Markup {
         .dialog(visit, "Set a quota", fields)
 }
 
-fn buttons(visit: &Visit, row: &Quota) -> Markup {
+fn buttons(visit: &Visit, row: &Quota) -> Html {
     let quota = &row.key;
     let to = |path| {
         let link = Link::to(path).with("quota", quota);
@@ -111,8 +111,8 @@ fn buttons(visit: &Visit, row: &Quota) -> Markup {
     }
 }
 
-fn throttled(visit: &Visit, activity: &Activity) -> Markup {
-    fn name(name: &Option<String>) -> Markup {
+fn throttled(visit: &Visit, activity: &Activity) -> Html {
+    fn name(name: &Option<String>) -> Html {
         name.as_deref().map_or_else(html::none, html::name)
     }
     let clients: Vec<(i32, &Throttled)> = activity.throttled().collect();

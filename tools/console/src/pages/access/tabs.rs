@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use maud::Markup;
+use maud::Html;
 use operations::Answer;
 use serde_json::Value;
 
@@ -12,7 +12,7 @@ use crate::link::Link;
 use crate::reply::{Outcome, Page, Reply};
 use crate::visit::Visit;
 
-pub fn page(visit: &Visit, command: impl Display, json: Value, body: Markup) -> Page {
+pub fn page(visit: &Visit, command: impl Display, json: Value, body: Html) -> Page {
     let tabs = [
         ("Users", "access"),
         ("ACLs", "acls"),

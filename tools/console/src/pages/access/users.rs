@@ -1,6 +1,6 @@
 //! The users who authenticate with SCRAM. A password goes from the form to the command's input, and nowhere else.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::user::{self, User};
 use operations::{Answer, Input, number};
 use types::SaslMechanism;
@@ -44,7 +44,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     Ok(page.actions(create.dialog(visit, "Create a user", fields)).into())
 }
 
-fn password_fields() -> Markup {
+fn password_fields() -> Html {
     let input = |name| html! { input type="password" name=(name) autocomplete="new-password" required; };
     html! {
         div.pair {
@@ -54,7 +54,7 @@ fn password_fields() -> Markup {
     }
 }
 
-fn buttons(visit: &Visit, user: &str) -> Markup {
+fn buttons(visit: &Visit, user: &str) -> Html {
     let change = Action::new("Change password", Link::to("change-password").with("user", user));
     let delete = Action::new("Delete", Link::to("delete-user").with("user", user)).destructive();
     let warning = html! { p { "The user cannot authenticate any more, and open connections are closed. ACLs and quotas stay." } };

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use balancer::Status;
 use config::BalanceMode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::balance::{self, set_mode, text};
 use operations::{Answer, Context, Operation, number};
 
@@ -146,7 +146,7 @@ pub async fn preview(visit: &Visit) -> Outcome {
         .into())
 }
 
-fn mode_dialog(visit: &Visit, mode: BalanceMode) -> Markup {
+fn mode_dialog(visit: &Visit, mode: BalanceMode) -> Html {
     let modes = [BalanceMode::Off, BalanceMode::Heal, BalanceMode::On].map(text::mode);
     let choice = form::select("mode", text::mode(mode), modes.map(|word| (word, word)));
     let fields = html! {

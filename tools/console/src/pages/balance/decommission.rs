@@ -1,7 +1,7 @@
 //! Decommissions: the dialog, the preview, the progress and the cancellation. The controller completes one without the browser.
 
 use balancer::{DecommissionStatus, Status};
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::balance::{CancelDecommission, Decommission, Ordered, Place, Subject, text};
 use operations::{Always, Answer, Operation, number};
 use types::LeanSort;
@@ -15,7 +15,7 @@ use crate::reply::{Outcome, Page, Reply};
 use crate::visit::Visit;
 
 /// Nothing if the brokers are unknown: the rest of the page is still of use.
-pub async fn dialog(visit: &Visit) -> Markup {
+pub async fn dialog(visit: &Visit) -> Html {
     if !visit.rights.may_change {
         return html! {};
     }
@@ -113,7 +113,7 @@ async fn change(visit: &Visit, command: impl Operation<Output = Ordered>, verb: 
 }
 
 /// Each log directory has a cancellation of its own.
-pub fn progress(visit: &Visit, status: &Status, order: &DecommissionStatus) -> Markup {
+pub fn progress(visit: &Visit, status: &Status, order: &DecommissionStatus) -> Html {
     let place = Place::of(order);
     let moving = Vec::from_iter(status.running.iter().filter(|step| place.is_left_by(step)));
     let cancellation = |label: &str, directory: Option<&String>| {

@@ -3,7 +3,7 @@
 use balancer::{Load, Move};
 use bytes::Bytes;
 use futures_util::stream::{self, StreamExt};
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::number;
 use operations::reassign::{Broker, Proposal, Propose};
 
@@ -22,7 +22,7 @@ use crate::visit::Visit;
 const SAMPLE_SECONDS: u64 = 5;
 
 /// The two ways to a plan.
-pub fn dialogs(visit: &Visit, brokers: &[Broker]) -> Markup {
+pub fn dialogs(visit: &Visit, brokers: &[Broker]) -> Html {
     let common = html! {
         (form::field("Only these topics", form::text("topics", "", "all topics"), "Separated by commas or blanks."))
         (form::checkbox("traffic", false, &format!("Also weigh traffic (measures for {SAMPLE_SECONDS} seconds)")))
@@ -114,7 +114,7 @@ pub async fn download(visit: &Visit) -> Outcome {
     })
 }
 
-fn totals(moves: &[Move]) -> Markup {
+fn totals(moves: &[Move]) -> Html {
     let count = |count: usize| html! { (number::grouped(count as u64)) };
     let bytes = moves.iter().map(|row| row.bytes).sum();
     let leaders = moves.iter().filter(|row| row.from.first() != row.to.first());
@@ -126,7 +126,7 @@ fn totals(moves: &[Move]) -> Markup {
     ])
 }
 
-fn start(visit: &Visit, plan: &Plan) -> Markup {
+fn start(visit: &Visit, plan: &Plan) -> Html {
     let start = Action::new("Start", Link::to("start-plan").with("plan", plan.id));
     let hint = "Per broker and second. Without it, the copies compete with clients for disk and network. The moves go on if you close this page.";
     let throttle = form::field(
@@ -137,7 +137,7 @@ fn start(visit: &Visit, plan: &Plan) -> Markup {
     html! { @if visit.rights.may_change { div.card.offer { (start.inline(visit, throttle)) } } }
 }
 
-fn brokers(visit: &Visit, proposal: &Proposal) -> Markup {
+fn brokers(visit: &Visit, proposal: &Proposal) -> Html {
     let (plan, ids) = (&proposal.plan, || proposal.plan.after.keys());
     let mut list = List::new("brokers", ids()).column("Broker", |id| {
         html! {
@@ -168,7 +168,7 @@ fn brokers(visit: &Visit, proposal: &Proposal) -> Markup {
     list.render(visit, html! {})
 }
 
-fn moves_table(visit: &Visit, moves: &[Move]) -> Markup {
+fn moves_table(visit: &Visit, moves: &[Move]) -> Html {
     List::new("moves", moves)
         .partition(|row| &row.topic, |row| row.index.try_into().ok())
         .column("From", |row| replicas(&row.from, &row.to, Tone::Bad))
@@ -178,7 +178,7 @@ fn moves_table(visit: &Visit, moves: &[Move]) -> Markup {
 }
 
 /// The brokers that `others` lacks get the tone.
-pub fn replicas(ids: &[i32], others: &[i32], tone: Tone) -> Markup {
+pub fn replicas(ids: &[i32], others: &[i32], tone: Tone) -> Html {
     let tone = |id| {
         if others.contains(id) { Tone::Plain } else { tone }
     };

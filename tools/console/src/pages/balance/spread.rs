@@ -1,6 +1,6 @@
 //! How one measure is spread over the brokers, as bars on a common scale.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::html::{self, Tone};
 
@@ -41,7 +41,7 @@ impl Spread {
             .is_none()
     }
 
-    pub fn cell(&self, value: Option<u64>) -> Markup {
+    pub fn cell(&self, value: Option<u64>) -> Html {
         let Some(value) = value else {
             return html::none();
         };
@@ -60,7 +60,7 @@ impl Spread {
     }
 
     /// The upper bar is the present.
-    pub fn change(&self, before: u64, after: u64) -> Markup {
+    pub fn change(&self, before: u64, after: u64) -> Html {
         html! {
             span.measure {
                 span {

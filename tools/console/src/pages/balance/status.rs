@@ -5,7 +5,7 @@ use std::rc::Rc;
 use client::{Activity, Flow};
 use config::BalanceMode;
 use futures_util::future::join;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::balance::{Place, text};
 use operations::reassign::{Broker, Overview, Progress, Status};
 use operations::{Answer, number};
@@ -75,7 +75,7 @@ pub async fn show(visit: &Visit) -> Outcome {
 }
 
 /// The table of brokers, and the measures that are uneven.
-fn brokers_table(visit: &Visit, status: &Overview, activity: &Activity) -> (Markup, Vec<&'static str>) {
+fn brokers_table(visit: &Visit, status: &Overview, activity: &Activity) -> (Html, Vec<&'static str>) {
     let brokers = &status.brokers;
     let flow = |broker: &Broker| {
         let mut reports = activity.brokers.iter();
@@ -115,7 +115,7 @@ fn brokers_table(visit: &Visit, status: &Overview, activity: &Activity) -> (Mark
     (table, uneven.map(|(name, _)| name).collect())
 }
 
-fn broker(row: &Broker, status: &Overview) -> Markup {
+fn broker(row: &Broker, status: &Overview) -> Html {
     let is_leaving = |status| Place::whole(row.id).order(status).is_some();
     html! {
         b { (row.id) }
@@ -130,7 +130,7 @@ fn broker(row: &Broker, status: &Overview) -> Markup {
 }
 
 /// Nothing while the balancer has no work.
-fn balancer(status: &Overview) -> Markup {
+fn balancer(status: &Overview) -> Html {
     let active = status.balancer.as_ref();
     let active =
         active.filter(|found| found.settings.mode != BalanceMode::Off || !found.decommissions.is_empty());
@@ -150,7 +150,7 @@ fn throttle(status: &Overview) -> Option<u64> {
 }
 
 /// A cluster with the balancer removes the throttles of ringlog's own commands. Only a client can remove others.
-fn left_throttles(visit: &Visit, status: &Overview) -> Markup {
+fn left_throttles(visit: &Visit, status: &Overview) -> Html {
     let (rate, topic_count) = (throttle(status), status.throttled_topics.len());
     if rate.is_none() && topic_count == 0 {
         return html! {};
@@ -178,7 +178,7 @@ fn left_throttles(visit: &Visit, status: &Overview) -> Markup {
     }
 }
 
-fn electable(visit: &Visit, status: &Overview) -> Markup {
+fn electable(visit: &Visit, status: &Overview) -> Html {
     let count = status.electable_count;
     let elect = Action::new("Elect preferred leaders", Link::to("elect-leaders"));
     html! {
@@ -191,7 +191,7 @@ fn electable(visit: &Visit, status: &Overview) -> Markup {
     }
 }
 
-fn running(visit: &Visit, status: &Overview) -> Markup {
+fn running(visit: &Visit, status: &Overview) -> Html {
     let moves = &status.moves;
     let left = |row: &Progress| Some(row.copy?.saturating_sub(row.copied?));
     let cancel = Action::new("Stop moves", Link::to("cancel-moves")).destructive();
@@ -237,14 +237,14 @@ fn running(visit: &Visit, status: &Overview) -> Markup {
     }
 }
 
-fn progress(row: &Progress) -> Markup {
+fn progress(row: &Progress) -> Html {
     match (row.copied, row.copy) {
         (Some(copied), Some(copy)) => steps::copied(copied, copy),
         _ => html::none(),
     }
 }
 
-fn alone() -> Markup {
+fn alone() -> Html {
     let advice = html! {
         p {
             "The brokers of a cluster share a store. Start each with the same " code { "--store" } ", an unused node id and an empty "

@@ -1,7 +1,7 @@
 //! The balancer's steps, obstacles and warnings, which several pages show.
 
 use balancer::{Obstacle, Status, StepStatus, Steps};
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::balance::text;
 use operations::number;
 
@@ -10,7 +10,7 @@ use crate::html::list::List;
 use crate::html::{self, Tone};
 use crate::visit::Visit;
 
-pub fn running(visit: &Visit, steps: &[StepStatus]) -> Markup {
+pub fn running(visit: &Visit, steps: &[StepStatus]) -> Html {
     let copied = |step: &StepStatus| copied(step.copied_bytes, step.bytes);
     let list = list("moves", steps).number_as("Copied", |step| Some(step.copied_bytes), copied);
     with_reason(list.ahead()).render(
@@ -20,7 +20,7 @@ pub fn running(visit: &Visit, steps: &[StepStatus]) -> Markup {
 }
 
 /// `none` stands in place of an empty list.
-pub fn waiting(visit: &Visit, steps: &Steps, none: &str) -> Markup {
+pub fn waiting(visit: &Visit, steps: &Steps, none: &str) -> Html {
     let list = list("steps", &steps.first).number("To copy", |step| Some(step.bytes), number::bytes);
     let unlisted = steps.count.saturating_sub(steps.first.len());
     html! {
@@ -50,7 +50,7 @@ fn with_reason(list: List<'_, StepStatus>) -> List<'_, StepStatus> {
     list.text("Reason", |step| &step.reason, |step| html::name(&step.reason))
 }
 
-pub fn copied(copied: u64, copy: u64) -> Markup {
+pub fn copied(copied: u64, copy: u64) -> Html {
     html! {
         span.measure {
             span { (number::bytes(copied)) span.muted { " of " (number::bytes(copy)) } }
@@ -59,7 +59,7 @@ pub fn copied(copied: u64, copy: u64) -> Markup {
     }
 }
 
-pub fn obstacles<'a>(obstacles: impl IntoIterator<Item = &'a Obstacle>) -> Markup {
+pub fn obstacles<'a>(obstacles: impl IntoIterator<Item = &'a Obstacle>) -> Html {
     let banner = |obstacle: &Obstacle| {
         let tone = if obstacle.cause.is_transient() {
             Tone::Plain
@@ -76,7 +76,7 @@ pub fn obstacles<'a>(obstacles: impl IntoIterator<Item = &'a Obstacle>) -> Marku
     html! { @for obstacle in obstacles { (banner(obstacle)) } }
 }
 
-pub fn warnings(status: &Status) -> Markup {
+pub fn warnings(status: &Status) -> Html {
     html! { @for warning in &status.warnings { (html::banner(Tone::Warn, html::advice(warning))) } }
 }
 

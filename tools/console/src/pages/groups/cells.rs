@@ -1,7 +1,7 @@
 //! How names, states and partitions of groups look, wherever they stand.
 
 use client::TopicPartitions;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::html::{self, Tone};
 use crate::link::Link;
@@ -14,11 +14,11 @@ pub fn title(id: &str) -> String {
     }
 }
 
-pub fn group(id: &str) -> Markup {
+pub fn group(id: &str) -> Html {
     html::link(&Link::group(id), &title(id))
 }
 
-pub fn state(state: &str) -> Markup {
+pub fn state(state: &str) -> Html {
     let tone = match state {
         "Stable" => Tone::Good,
         "Empty" | "Dead" => Tone::Plain,
@@ -28,7 +28,7 @@ pub fn state(state: &str) -> Markup {
 }
 
 /// A line for each topic.
-pub fn partitions(partitions: &TopicPartitions) -> Markup {
+pub fn partitions(partitions: &TopicPartitions) -> Html {
     /// A member of a group with a pattern may read thousands of topics.
     const TOPICS_MAX: usize = 20;
     html! {

@@ -1,7 +1,7 @@
 //! Deletes a group, and removes its members.
 
 use client::Member;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::group::{self, Members, Selection};
 
 use super::{cells, id_of, members};
@@ -11,7 +11,7 @@ use crate::link::Link;
 use crate::reply::{Outcome, Reply};
 use crate::visit::Visit;
 
-pub fn deletion(visit: &Visit, group: &str) -> Markup {
+pub fn deletion(visit: &Visit, group: &str) -> Html {
     let warning = html! {
         p { "All its offsets are deleted. Consumers that join later start where their auto.offset.reset says. This cannot be undone." }
     };
@@ -42,7 +42,7 @@ pub fn advised(mut failure: Failure) -> Failure {
     failure
 }
 
-pub fn removal(visit: &Visit, group: &str, member: &Member) -> Markup {
+pub fn removal(visit: &Visit, group: &str, member: &Member) -> Html {
     let to = Link::to("group-remove-member").with("name", group);
     let to = match &member.instance_id {
         Some(instance) => to.with("instance", instance),

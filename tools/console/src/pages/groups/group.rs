@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use client::{Explanation, Group, GroupType, LagPoint, Member, PartitionLag, TimeLags};
 use futures_util::future::join3;
-use maud::{Markup, html};
+use maud::{Html, html};
 use net::lag::Lookup;
 use operations::group::{Describe, Selection};
 use operations::number;
@@ -50,14 +50,14 @@ pub async fn show(visit: &Visit) -> Outcome {
     Ok(page.summary(summary).actions(actions).live().into())
 }
 
-fn unanswered() -> Markup {
+fn unanswered() -> Html {
     html::banner(
         Tone::Warn,
         html! { "The group's coordinator does not answer. This page keeps asking." },
     )
 }
 
-async fn content(visit: &Visit, group: &Group) -> Markup {
+async fn content(visit: &Visit, group: &Group) -> Html {
     let cluster = &visit.cluster;
     let coordinator = (group.kind != GroupType::Share).then_some(group.coordinator);
     let (partitions, explanation, mut pasts) = join3(
@@ -89,7 +89,7 @@ async fn content(visit: &Visit, group: &Group) -> Markup {
     }
 }
 
-fn figures(group: &Group, lag: Lag, time: TimeLag) -> Markup {
+fn figures(group: &Group, lag: Lag, time: TimeLag) -> Html {
     let assignor = match group.assignor.is_empty() {
         true => html::none(),
         false => html::name(&group.assignor),
@@ -107,7 +107,7 @@ fn figures(group: &Group, lag: Lag, time: TimeLag) -> Markup {
     ])
 }
 
-fn charts(history: &[LagPoint]) -> Markup {
+fn charts(history: &[LagPoint]) -> Html {
     let Some(first) = history.first() else {
         return html! {};
     };
@@ -136,7 +136,7 @@ fn charts(history: &[LagPoint]) -> Markup {
     }
 }
 
-fn table(visit: &Visit, group: &Group, partitions: &[PartitionLag], times: &TimeLags) -> Markup {
+fn table(visit: &Visit, group: &Group, partitions: &[PartitionLag], times: &TimeLags) -> Html {
     let members: BTreeMap<&str, &Member> = group
         .members
         .iter()

@@ -7,7 +7,7 @@ use std::fmt::Write;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use client::LagPoint;
-use maud::{Markup, html};
+use maud::{Html, html};
 use types::LeanSort;
 
 use super::lags::Lag;
@@ -74,7 +74,7 @@ impl History {
     }
 
     /// A small line of the last minutes. Nothing until there are two points.
-    pub fn trend(&self, group: &str, past: &[LagPoint]) -> Markup {
+    pub fn trend(&self, group: &str, past: &[LagPoint]) -> Html {
         let start = reactor::wall_ms() - TREND_MS;
         let recent = self
             .of(group, past)

@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use client::{GroupLag, GroupType, LagPoint, PartitionLag};
 use futures_util::future::join;
-use maud::{Markup, Render, html};
+use maud::{Output, ToHtml, html};
 use net::lag::Lookup;
 use operations::number;
 use types::LeanCollect;
@@ -162,15 +162,15 @@ impl Sum for Lag {
     }
 }
 
-impl Render for Lag {
-    fn render(&self) -> Markup {
-        match self.records {
+impl ToHtml for Lag {
+    fn append_html_to(&self, output: &mut Output) {
+        output.push(match self.records {
             None => html::none(),
             Some(records) if self.is_partial => {
                 html! { span title="Some partitions have no leader that answers, or you may not describe their topic" { "at least " (number::grouped(records)) } }
             }
             Some(0) => html! { span.muted { "0" } },
             Some(records) => html! { (number::grouped(records)) },
-        }
+        });
     }
 }

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use client::{LagPoint, ListedGroup, Survey};
 use futures_util::future::join;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::{group, number};
 use serde_json::Value;
 
@@ -76,7 +76,7 @@ pub async fn show(visit: &Visit) -> Outcome {
         .into())
 }
 
-fn table(visit: &Visit, rows: &[Row<'_>], empty: Markup) -> Markup {
+fn table(visit: &Visit, rows: &[Row<'_>], empty: Html) -> Html {
     let history = visit.memory.of::<History>();
     List::new("groups", rows)
         .text("Group", |row| &row.group.id, |row| cells::group(&row.group.id))
@@ -102,7 +102,7 @@ fn table(visit: &Visit, rows: &[Row<'_>], empty: Markup) -> Markup {
 }
 
 /// Kafka Connect and others use classic groups for protocols of their own.
-fn kind(group: &ListedGroup) -> Markup {
+fn kind(group: &ListedGroup) -> Html {
     let is_foreign = !matches!(&*group.protocol_type, "" | "consumer" | "share" | "streams");
     html! {
         (html::name(&group.kind.to_lowercase()))
@@ -110,7 +110,7 @@ fn kind(group: &ListedGroup) -> Markup {
     }
 }
 
-fn lag(row: &Row<'_>) -> Markup {
+fn lag(row: &Row<'_>) -> Html {
     match (row.member_count, row.lag.records) {
         (Some(0), Some(1..)) => html! { span.toned.warn title="No member works on it" { (row.lag) } },
         _ => html! { (row.lag) },

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use client::{Group, GroupType, Instance, Member, PartitionLag};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::lags::Lag;
 use super::{cells, changes};
@@ -11,7 +11,7 @@ use crate::html::list::List;
 use crate::html::{self, Tone};
 use crate::visit::Visit;
 
-pub fn table(visit: &Visit, group: &Group, partitions: &[PartitionLag]) -> Markup {
+pub fn table(visit: &Visit, group: &Group, partitions: &[PartitionLag]) -> Html {
     if group.hides_members {
         return html! { p.unavailable { "The members and some offsets are hidden: they need DESCRIBE on all topics that the members read." } };
     }
@@ -55,7 +55,7 @@ pub fn table(visit: &Visit, group: &Group, partitions: &[PartitionLag]) -> Marku
 }
 
 /// Client and host, which people know better than the member id.
-pub fn short(member: &Member) -> Markup {
+pub fn short(member: &Member) -> Html {
     html! { (html::name(&member.client_id)) " " span.muted { (html::name(host(member))) } }
 }
 
@@ -64,14 +64,14 @@ fn host(member: &Member) -> &str {
     member.client_host.trim_start_matches('/')
 }
 
-fn id(member: &Member) -> Markup {
+fn id(member: &Member) -> Html {
     html! {
         code.explained title=(html::name(&member.id)) { (html::name(&member.id)) }
         @if let Some(instance) = &member.instance_id { "static: " (html::name(instance)) }
     }
 }
 
-fn assigned(member: &Member) -> Markup {
+fn assigned(member: &Member) -> Html {
     let count = |partitions: &client::TopicPartitions| partitions.values().map(Vec::len).sum::<usize>();
     let target = member.target.as_ref().map(|target| count(&target.partitions));
     html! {
@@ -82,7 +82,7 @@ fn assigned(member: &Member) -> Markup {
     }
 }
 
-fn tasks(instance: &Instance) -> Markup {
+fn tasks(instance: &Instance) -> Html {
     html! {
         @for (role, tasks) in [("active", &instance.active), ("standby", &instance.standby), ("warm-up", &instance.warmup)] {
             @if !tasks.is_empty() { span.wrap { span.muted { (role) } " " (html::name(&tasks.join(", "))) } }

@@ -7,7 +7,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use client::Offsets;
 use http::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::arguments::{parse_offset, parse_time, parse_topic_partitions};
 use operations::group::{Destination, Plan, ResetOffsets, Selection, parse_offsets};
 use operations::number;
@@ -37,7 +37,7 @@ fn link(group: &str) -> Link {
     Link::to("group-offsets").with("name", group)
 }
 
-pub fn dialog(visit: &Visit, group: &str) -> Markup {
+pub fn dialog(visit: &Visit, group: &str) -> Html {
     let action = Action::new("Move offsets", link(group)).previewed();
     action.dialog(
         visit,
@@ -46,7 +46,7 @@ pub fn dialog(visit: &Visit, group: &str) -> Markup {
     )
 }
 
-fn fields(visit: &Visit) -> Markup {
+fn fields(visit: &Visit) -> Html {
     let given = |field| visit.query.get(field).unwrap_or_default();
     let places = [
         ("earliest", "the earliest record"),
@@ -164,7 +164,7 @@ fn digest(moves: &[Move<'_>]) -> String {
     format!("{:x}", hasher.finish())
 }
 
-async fn result(visit: &Visit, group: &str, moves: &[Move<'_>]) -> Result<Markup, Failure> {
+async fn result(visit: &Visit, group: &str, moves: &[Move<'_>]) -> Result<Html, Failure> {
     let partitions = moves.iter().map(|row| (row.topic, row.partition));
     let ends = visit.cluster.known_ends(partitions.lean_collect()).await?;
     // The first commit creates a group that does not exist.
@@ -215,7 +215,7 @@ async fn result(visit: &Visit, group: &str, moves: &[Move<'_>]) -> Result<Markup
     })
 }
 
-fn table(visit: &Visit, moves: &[Move<'_>], ends: &Offsets) -> Markup {
+fn table(visit: &Visit, moves: &[Move<'_>], ends: &Offsets) -> Html {
     let lag = |row: &Move<'_>, offset: u64| {
         let end = ends.get(&(row.topic.to_owned(), row.partition))?;
         Some(u64::try_from(*end).ok()?.saturating_sub(offset))

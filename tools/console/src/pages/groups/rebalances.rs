@@ -1,7 +1,7 @@
 //! Why a group rebalanced, and what a running rebalance waits for.
 
 use client::{Explanation, Participant, Rebalance};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::html::list::List;
 use crate::html::{self, Tone};
@@ -11,7 +11,7 @@ use crate::visit::Visit;
 const AWAITED_MAX: usize = 10;
 
 /// Nothing while the group is stable.
-pub fn running(explanation: &Explanation) -> Markup {
+pub fn running(explanation: &Explanation) -> Html {
     let Some((step, members)) = explanation.waits_for() else {
         return html! {};
     };
@@ -24,7 +24,7 @@ pub fn running(explanation: &Explanation) -> Markup {
     html::banner(Tone::Warn, content)
 }
 
-pub fn table(visit: &Visit, explanation: Option<&Explanation>) -> Markup {
+pub fn table(visit: &Visit, explanation: Option<&Explanation>) -> Html {
     let Some(explanation) = explanation else {
         return html! { p.unavailable { "The coordinator did not tell why the group rebalanced." } };
     };
@@ -47,7 +47,7 @@ pub fn table(visit: &Visit, explanation: Option<&Explanation>) -> Markup {
         )
 }
 
-fn member(member: &Participant<'_>) -> Markup {
+fn member(member: &Participant<'_>) -> Html {
     let Some(id) = member.id else {
         return html::none();
     };
@@ -55,7 +55,7 @@ fn member(member: &Participant<'_>) -> Markup {
     html! { span.wrap title=(html::name(id)) { (html::name(member.client.unwrap_or(id))) " " span.muted { (html::name(host)) } } }
 }
 
-fn result(rebalance: &Rebalance<'_>) -> Markup {
+fn result(rebalance: &Rebalance<'_>) -> Html {
     html! {
         @match rebalance.end {
             Some(end) => (html::name(end)),

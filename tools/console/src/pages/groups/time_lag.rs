@@ -1,7 +1,7 @@
 //! Lag as a time: the age of the oldest record that a group has not committed.
 
 use client::{PartitionLag, TimeLags};
-use maud::{Markup, Render, html};
+use maud::{Output, ToHtml, html};
 use net::lag::Oldest;
 
 use super::lags::Lag;
@@ -28,9 +28,9 @@ impl TimeLag {
     }
 }
 
-impl Render for TimeLag {
-    fn render(&self) -> Markup {
-        match self.age_ms() {
+impl ToHtml for TimeLag {
+    fn append_html_to(&self, output: &mut Output) {
+        output.push(match self.age_ms() {
             None => html::none(),
             Some(age_ms) if self.0.is_partial => html! {
                 span title="The time of some unread records is unknown, or only the bucket has them" { "at least " (html::age(age_ms)) }
@@ -39,6 +39,6 @@ impl Render for TimeLag {
             Some(age_ms) => {
                 html! { span title="The age of the oldest unread record" { (html::age(age_ms)) } }
             }
-        }
+        });
     }
 }

@@ -1,7 +1,7 @@
 //! Changes of a link: the dialogs, and what their forms do. The brokers complete a promotion or a failover without the browser.
 
 use config::MirrorLink;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::Always;
 use operations::mirror::{CancelPromotion, Delete, Failover, Pause, Promote, Resume};
 
@@ -24,7 +24,7 @@ pub fn selection(visit: &Visit) -> Result<(String, Vec<String>), Failure> {
 }
 
 /// Pauses or resumes.
-pub fn switch(visit: &Visit, link: &MirrorLink) -> Markup {
+pub fn switch(visit: &Visit, link: &MirrorLink) -> Html {
     let (label, path, effect) = match link.is_paused {
         true => (
             "Resume",
@@ -75,7 +75,7 @@ pub async fn promote(visit: &Visit) -> Outcome {
         .await
 }
 
-pub fn cancellation(visit: &Visit, link: &str, topics: &[String]) -> Markup {
+pub fn cancellation(visit: &Visit, link: &str, topics: &[String]) -> Html {
     let effect = html! { p { "Topics that are not writable yet stay mirrors, and go on copying." } };
     Action::new("Cancel promotion", address("mirror-cancel", link, topics)).dialog(
         visit,
@@ -118,7 +118,7 @@ pub async fn failover(visit: &Visit) -> Outcome {
         .await
 }
 
-pub fn deletion(visit: &Visit, link: &str) -> Markup {
+pub fn deletion(visit: &Visit, link: &str) -> Html {
     let effect = html! {
         p { "Its topics and their records stay. The offsets of groups no longer follow the source, and stray writes raise no alarm." }
     };

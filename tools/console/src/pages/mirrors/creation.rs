@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use mirror::CheckReport;
 use operations::mirror::{
     Check, Create, Source, findings, parse_config_name, parse_source, parse_throttle, text,
@@ -40,7 +40,7 @@ struct Checked {
     creation: Link,
 }
 
-pub fn dialog(visit: &Visit) -> Markup {
+pub fn dialog(visit: &Visit) -> Html {
     let patterns = "Regular expressions for whole names, separated by blanks.";
     let fields = html! {
         (form::field("Source", form::required("source", "", "kafka:9092"),

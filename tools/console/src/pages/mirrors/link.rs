@@ -1,7 +1,7 @@
 //! The page of one link: its topics, their lag and their problems.
 
 use config::MirrorPhase;
-use maud::{Markup, html};
+use maud::{Html, html};
 use mirror::{LinkStatus, State, TopicStatus};
 use operations::mirror::{Status, findings, text};
 use serde_json::Value;
@@ -34,7 +34,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     Ok(page.summary(parts::state(status.state)).live().into())
 }
 
-fn facts(status: &LinkStatus) -> Markup {
+fn facts(status: &LinkStatus) -> Html {
     let mut facts = vec![("Source", html::name(&status.link.source))];
     facts.push(("Its cluster id", html::name(&status.link.source_cluster_id)));
     if status.state != State::Promoted {
@@ -46,7 +46,7 @@ fn facts(status: &LinkStatus) -> Markup {
     html::facts(&facts)
 }
 
-fn buttons(visit: &Visit, status: &LinkStatus) -> Markup {
+fn buttons(visit: &Visit, status: &LinkStatus) -> Html {
     let name = &status.link.name;
     let has = |is_meant: fn(MirrorPhase) -> bool| status.topics.iter().any(|topic| is_meant(topic.phase));
     html! {
@@ -62,7 +62,7 @@ fn buttons(visit: &Visit, status: &LinkStatus) -> Markup {
     }
 }
 
-fn topic_buttons(visit: &Visit, link: &str, topic: &TopicStatus) -> Markup {
+fn topic_buttons(visit: &Visit, link: &str, topic: &TopicStatus) -> Html {
     let only = std::slice::from_ref(&topic.name);
     html! {
         @if visit.rights.may_change && topic.phase.copies() {

@@ -1,6 +1,6 @@
 //! The list of links.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use mirror::{LinkStatus, State};
 use operations::mirror::{Status, findings};
 use operations::{Style, number};
@@ -28,7 +28,7 @@ pub async fn show(visit: &Visit) -> Outcome {
         .into())
 }
 
-fn table(visit: &Visit, links: &[LinkStatus]) -> Markup {
+fn table(visit: &Visit, links: &[LinkStatus]) -> Html {
     let advice = html! {
         p { "A link copies the topics of another cluster with all their offsets, to move from Kafka or to keep a standby. "
             "A check shows what it would copy." }
@@ -60,7 +60,7 @@ fn table(visit: &Visit, links: &[LinkStatus]) -> Markup {
         .render(visit, html::empty("No links yet", advice))
 }
 
-fn state(status: &LinkStatus) -> Markup {
+fn state(status: &LinkStatus) -> Html {
     let found = findings::of_link(status);
     let count = found.iter().filter(|finding| finding.style == Style::Bad).count();
     html! {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::mirror::read_only_topics;
 
 use crate::failure::Failure;
@@ -34,7 +34,7 @@ pub async fn link_of(visit: &Visit, topic: &str) -> Option<String> {
     answer.result.as_ref().ok()?.link_of(topic).map(str::to_owned)
 }
 
-pub fn badge(link: &str) -> Markup {
+pub fn badge(link: &str) -> Html {
     let title = format!("A read-only mirror of link {link}");
     html! { a href=(Link::mirror(link)) title=(html::name(&title)) { (html::badge(Tone::Plain, "mirror")) } }
 }

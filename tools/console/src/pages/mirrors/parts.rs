@@ -1,6 +1,6 @@
 //! Pieces that the pages of mirrors share.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use mirror::{State, TopicStatus};
 use operations::mirror::findings::Finding;
 use operations::mirror::text;
@@ -10,15 +10,15 @@ use crate::html::list::List;
 use crate::html::{self, Tone};
 use crate::link::Link;
 
-pub fn state(state: State) -> Markup {
+pub fn state(state: State) -> Html {
     styled(text::state(state))
 }
 
-fn styled((style, name): (Style, &str)) -> Markup {
+fn styled((style, name): (Style, &str)) -> Html {
     html::badge(tone(style), name)
 }
 
-pub fn findings(findings: &[Finding]) -> Markup {
+pub fn findings(findings: &[Finding]) -> Html {
     let banner = |finding: &Finding| {
         let content = html! {
             h2 { (html::name(&finding.title)) }

@@ -1,6 +1,6 @@
 //! The pages before a promotion and a failover: the topics that become writable, and what is still missing or will be lost.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use mirror::LinkStatus;
 use operations::mirror::{Status, findings, refusal};
 use serde_json::Value;
@@ -47,7 +47,7 @@ pub async fn failover(visit: &Visit) -> Outcome {
 }
 
 /// `offer` gets the address of the change, which has the same path as its preview.
-async fn show(visit: &Visit, verb: &str, offer: impl FnOnce(&LinkStatus, Link) -> Markup) -> Outcome {
+async fn show(visit: &Visit, verb: &str, offer: impl FnOnce(&LinkStatus, Link) -> Html) -> Outcome {
     let (name, topics) = selection(visit)?;
     let command = Status::of(&name, &topics);
     if visit.wants_json {
@@ -70,6 +70,6 @@ async fn show(visit: &Visit, verb: &str, offer: impl FnOnce(&LinkStatus, Link) -
     Ok(page.into())
 }
 
-fn card(visit: &Visit, action: Action<'_>, fields: Markup) -> Markup {
+fn card(visit: &Visit, action: Action<'_>, fields: Html) -> Html {
     html! { @if visit.rights.may_change { div.card { (action.inline(visit, fields)) } } }
 }

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use client::Directory;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::cluster::Activity;
 use operations::number;
 
@@ -82,7 +82,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     Ok(page.summary(summary).tabs(tabs(id)).live().into())
 }
 
-fn directories(visit: &Visit, one: &Surveyed<'_>) -> Markup {
+fn directories(visit: &Visit, one: &Surveyed<'_>) -> Html {
     let unknown = match one.is_up() {
         true => "Directories need DESCRIBE on the cluster.",
         false => "Only the broker itself knows its directories.",
@@ -103,7 +103,7 @@ fn directories(visit: &Visit, one: &Surveyed<'_>) -> Markup {
         .render(visit, html! { p.unavailable { (unknown) } })
 }
 
-fn process(one: &Surveyed<'_>) -> Markup {
+fn process(one: &Surveyed<'_>) -> Html {
     let mut facts = vec![
         ("Address", html! { code { (html::name(&one.broker.address)) } }),
         (
@@ -125,7 +125,7 @@ fn process(one: &Surveyed<'_>) -> Markup {
     html::facts(&facts)
 }
 
-fn cores(loads: &[u16]) -> Markup {
+fn cores(loads: &[u16]) -> Html {
     html! {
         div.card.loads {
             @for (shard, load) in loads.iter().enumerate() {

@@ -1,7 +1,7 @@
 //! The table of brokers, with their disks and cores.
 
 use client::Directory;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::number;
 
 use super::broker;
@@ -15,7 +15,7 @@ const CORES_WIDTH_MAX: f64 = 128.0;
 const CORE_PITCH: f64 = 8.0;
 const CORES_HEIGHT: f64 = 16.0;
 
-pub fn table(visit: &Visit, brokers: &[Surveyed<'_>]) -> Markup {
+pub fn table(visit: &Visit, brokers: &[Surveyed<'_>]) -> Html {
     let mut list = List::new("brokers", brokers)
         .column("Broker", |one| {
             html! {
@@ -76,7 +76,7 @@ pub fn table(visit: &Visit, brokers: &[Surveyed<'_>]) -> Markup {
 }
 
 /// How full the file system of a directory is.
-pub fn disk(dir: &Directory) -> Markup {
+pub fn disk(dir: &Directory) -> Html {
     match dir.space {
         _ if !dir.is_online => html::badge(Tone::Bad, "offline"),
         None => html::none(),
@@ -105,7 +105,7 @@ pub fn percent(thousandths: u16) -> String {
 }
 
 /// A bar for each core, and the load of the busiest one.
-fn cores(loads: &[u16]) -> Markup {
+fn cores(loads: &[u16]) -> Html {
     let pitch = CORE_PITCH.min(CORES_WIDTH_MAX / loads.len().max(1) as f64);
     let (width, bar_width) = (pitch * loads.len() as f64, format!("{:.2}", pitch * 0.75));
     let busiest = percent(loads.iter().copied().max().unwrap_or(0));

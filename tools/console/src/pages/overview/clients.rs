@@ -1,6 +1,6 @@
 //! The connected clients of the cluster, or of one broker.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use net::client_list::ClientRow;
 use operations::cluster::{Clients, ClientsBy as By, ClientsSort as Sort};
 use operations::{Choice, number};
@@ -49,7 +49,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     Ok(Page::new(title, command, answer.json, body).live().into())
 }
 
-fn table(visit: &Visit, rows: &[ClientRow], by: By) -> Markup {
+fn table(visit: &Visit, rows: &[ClientRow], by: By) -> Html {
     let shown = |text: &String| html::optional(Some(text).filter(|text| !text.is_empty()));
     let mut list = List::new("clients", rows);
     if by != By::Software {

@@ -1,7 +1,7 @@
 //! The uses of one broker's disks, and what frees each.
 
 use http::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use net::disk_usage::DiskUsage;
 use operations::cluster::{DISK_USES, LogDirs, stray_freed_by};
 use operations::number;
@@ -34,8 +34,8 @@ pub async fn show(visit: &Visit) -> Outcome {
         .into())
 }
 
-fn directory(usage: &DiskUsage) -> Markup {
-    let row = |name: Markup, bytes: u64, freed_by: &str| {
+fn directory(usage: &DiskUsage) -> Html {
+    let row = |name: Html, bytes: u64, freed_by: &str| {
         html! { tr {
             td.text { (name) }
             td.number { (number::bytes(bytes)) }

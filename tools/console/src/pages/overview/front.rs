@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use client::{Activity, MetadataLog, Observation, Verdict};
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::{Quoted, number};
 use types::LeanCollect;
 
@@ -55,7 +55,7 @@ fn has_traffic(survey: &Survey) -> bool {
     intervals.any(|interval| interval.bytes_in > 0 || interval.bytes_out > 0)
 }
 
-fn figures(survey: &Survey, brokers: &[Surveyed<'_>]) -> Markup {
+fn figures(survey: &Survey, brokers: &[Surveyed<'_>]) -> Html {
     let count = |count: usize| number::grouped(count as u64);
     let topics = survey.seen.topics.iter().filter(|topic| !topic.is_internal);
     let partition_count = topics.clone().map(|topic| topic.partitions.len()).sum();
@@ -79,7 +79,7 @@ fn figures(survey: &Survey, brokers: &[Surveyed<'_>]) -> Markup {
     html::figures(&figures)
 }
 
-fn first_steps(survey: &Survey, brokers: &[Surveyed<'_>]) -> Markup {
+fn first_steps(survey: &Survey, brokers: &[Surveyed<'_>]) -> Html {
     if survey.seen.lacks_permission {
         let advice = html! { p { "The cluster has none, or you lack DESCRIBE on them. An administrator can allow that with an ACL." } };
         return html::empty("No topics that you may see", advice);
@@ -99,7 +99,7 @@ fn first_steps(survey: &Survey, brokers: &[Surveyed<'_>]) -> Markup {
 }
 
 /// Notes below the charts: brokers without data, and throttled clients.
-fn remarks(activity: &Activity, brokers: &[Surveyed<'_>]) -> Markup {
+fn remarks(activity: &Activity, brokers: &[Surveyed<'_>]) -> Html {
     let missing = brokers.iter().filter(|one| one.activity.is_none());
     let missing: Vec<i32> = missing.map(|one| one.broker.id).collect();
     let throttled = activity.throttled().map(|(_, one)| (&one.user, &one.client_id));
@@ -112,11 +112,11 @@ fn remarks(activity: &Activity, brokers: &[Surveyed<'_>]) -> Markup {
     }
 }
 
-fn links(ids: &[i32]) -> Markup {
+fn links(ids: &[i32]) -> Html {
     html! { @for (at, id) in ids.iter().enumerate() { @if at > 0 { ", " } (html::link(&broker::link(id), &format!("broker {id}"))) } }
 }
 
-fn controller(survey: &Survey) -> Markup {
+fn controller(survey: &Survey) -> Html {
     let seen = &survey.seen;
     let stores = survey.reports().iter().map(|broker| &broker.report.store);
     let store = stores.max_by_key(|store| store.offset);
@@ -162,7 +162,7 @@ fn store_name(scheme: &str) -> &str {
     }
 }
 
-fn voters(seen: &Observation) -> Markup {
+fn voters(seen: &Observation) -> Html {
     html! {
         @for id in &seen.voters {
             @if seen.silent_voters.contains(id) { (html::badge(Tone::Bad, &format!("{id} is silent"))) }
@@ -172,7 +172,7 @@ fn voters(seen: &Observation) -> Markup {
     }
 }
 
-fn cluster(survey: &Survey, brokers: &[Surveyed<'_>]) -> Markup {
+fn cluster(survey: &Survey, brokers: &[Surveyed<'_>]) -> Html {
     let reports = || survey.reports().iter().map(|broker| &broker.report);
     // Brokers differ during an upgrade.
     let distinct = |texts: BTreeSet<&str>| html::name(&Vec::from_iter(texts).join(", "));

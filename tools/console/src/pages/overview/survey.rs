@@ -2,7 +2,7 @@
 
 use client::{Activity, AskError, Broker, BrokerActivity, Cluster, Directory, Observation};
 use futures_util::future::join;
-use maud::Markup;
+use maud::Html;
 use types::LeanSort;
 
 use crate::failure::Failure;
@@ -71,7 +71,7 @@ impl Surveyed<'_> {
         !self.broker.is_fenced && self.silence.is_none()
     }
 
-    pub fn state(&self) -> Markup {
+    pub fn state(&self) -> Html {
         if self.broker.is_fenced {
             html::badge(Tone::Bad, "down")
         } else if self.silence.is_some() {

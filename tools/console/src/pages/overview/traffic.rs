@@ -1,14 +1,14 @@
 //! Charts and figures of the traffic of one broker or of all.
 
 use client::{Activity, Flow};
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::number;
 
 use crate::html;
 use crate::html::chart::{self, Series};
 use crate::link::Link;
 
-pub fn charts(activity: &Activity) -> Markup {
+pub fn charts(activity: &Activity) -> Html {
     let (mut flows, recent) = (Flow::history(&activity.brokers), activity.recent());
     // The lines end with the values that the figures show.
     flows.retain(|flow| flow.at_ms < recent.at_ms);
@@ -38,7 +38,7 @@ pub fn charts(activity: &Activity) -> Markup {
     }
 }
 
-pub fn figures(activity: &Activity) -> [(&'static str, Markup); 4] {
+pub fn figures(activity: &Activity) -> [(&'static str, Html); 4] {
     let flow = activity.recent();
     let connections = activity
         .brokers

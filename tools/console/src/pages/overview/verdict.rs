@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use client::{Reason, Status, Verdict};
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::mirror::text;
 use operations::number;
 
@@ -14,7 +14,7 @@ use crate::link::Link;
 /// The JSON has all subjects.
 const SUBJECTS_SHOWN: usize = 8;
 
-pub fn show(verdict: &Verdict) -> Markup {
+pub fn show(verdict: &Verdict) -> Html {
     let (title, meaning) = match verdict.status {
         Status::Healthy => ("Healthy", "Every broker answers, and every replica is in sync."),
         Status::Degraded => (
@@ -40,7 +40,7 @@ pub fn show(verdict: &Verdict) -> Markup {
     }
 }
 
-pub fn problem(tone: Tone, title: &str, subjects: Markup, action: &str) -> Markup {
+pub fn problem(tone: Tone, title: &str, subjects: Html, action: &str) -> Html {
     html! {
         div class={ "reason " (tone.class()) } {
             div { h3 { (title) } (subjects) }
@@ -57,7 +57,7 @@ fn tone(status: Status) -> Tone {
     }
 }
 
-fn subjects(reason: &Reason) -> Markup {
+fn subjects(reason: &Reason) -> Html {
     match reason.code {
         "offline_partitions" | "leaders_offline" | "under_min_isr" | "under_replicated" => {
             topics(&reason.subjects)
@@ -70,7 +70,7 @@ fn subjects(reason: &Reason) -> Markup {
     }
 }
 
-pub fn topics(partitions: &[String]) -> Markup {
+pub fn topics(partitions: &[String]) -> Html {
     listed(&by_topic(partitions), |((_, topic), count)| {
         html! { (html::link(&Link::topic(topic), topic)) " " small { "(" (number::grouped(*count)) ")" } }
     })
@@ -85,7 +85,7 @@ fn by_topic(partitions: &[String]) -> Vec<((bool, &str), u64)> {
     counts.into_iter().collect()
 }
 
-fn listed<T>(subjects: &[T], show: impl Fn(&T) -> Markup) -> Markup {
+fn listed<T>(subjects: &[T], show: impl Fn(&T) -> Html) -> Html {
     let more = subjects.len().saturating_sub(SUBJECTS_SHOWN);
     html! {
         @if !subjects.is_empty() {

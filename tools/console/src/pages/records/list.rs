@@ -1,7 +1,7 @@
 //! The page of a topic's records. `assets/records.js` continues its search and follows its tail.
 
 use client::Isolation;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::CommandLine;
 use operations::number::grouped;
 use serde_json::{Value, json};
@@ -95,7 +95,7 @@ fn as_json(query: &Query, listing: &Listing) -> Value {
     })
 }
 
-fn progress(query: &Query, listing: &Listing) -> Markup {
+fn progress(query: &Query, listing: &Listing) -> Html {
     let continuation = listing.continuation(query);
     let automatic = continuation.clone().filter(|_| listing.found.failure.is_none());
     let automatic = automatic.map(|link| link.with("found", listing.row_count()));
@@ -119,7 +119,7 @@ fn progress(query: &Query, listing: &Listing) -> Markup {
     }
 }
 
-fn offers(query: &Query, listing: &Listing, is_decoded: bool) -> Markup {
+fn offers(query: &Query, listing: &Listing, is_decoded: bool) -> Html {
     let download = query.link("records-download");
     let offer = |link: Link, label: &str| {
         html! {
@@ -147,7 +147,7 @@ fn offers(query: &Query, listing: &Listing, is_decoded: bool) -> Markup {
     }
 }
 
-fn tail_status(query: &Query, listing: &Listing) -> Markup {
+fn tail_status(query: &Query, listing: &Listing) -> Html {
     html! {
         div #records-tail data-events=(listing.tail(query)) {
             b role="status" { "Following needs JavaScript" }
@@ -160,7 +160,7 @@ fn tail_status(query: &Query, listing: &Listing) -> Markup {
     }
 }
 
-fn warnings(query: &Query, listing: &Listing) -> Markup {
+fn warnings(query: &Query, listing: &Listing) -> Html {
     let unavailable: Vec<String> = listing
         .extent
         .unavailable()
@@ -192,7 +192,7 @@ pub fn sentence(message: &str) -> String {
         .collect()
 }
 
-fn nothing(query: &Query, listing: &Listing, is_live: bool) -> Markup {
+fn nothing(query: &Query, listing: &Listing, is_live: bool) -> Html {
     let first_record = CommandLine::new("produce").operand(&query.topic);
     let is_whole =
         listing.extent.unavailable().next().is_none() && query.partition.is_none() && query.until.is_none();
@@ -227,7 +227,7 @@ fn nothing(query: &Query, listing: &Listing, is_live: bool) -> Markup {
     }
 }
 
-fn pager(query: &Query, listing: &Listing, is_paged: bool) -> Markup {
+fn pager(query: &Query, listing: &Listing, is_paged: bool) -> Html {
     let is_searching = listing.continuation(query).is_some();
     let button = |direction, label: &str| {
         let link = listing

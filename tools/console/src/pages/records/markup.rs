@@ -2,7 +2,7 @@
 
 use client::TransactionOutcome;
 use engine::batch::{Codec, TimestampType};
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::number;
 use operations::records::Ranges;
 
@@ -22,7 +22,7 @@ pub enum Setting {
 }
 
 /// The headings of the rows' columns.
-pub fn headings(query: &Query) -> Markup {
+pub fn headings(query: &Query) -> Html {
     html! {
         div.record-line.record-headings aria-hidden="true" {
             span.time { "Time (" (html::zone()) ")" } span.partition { "Partition" } span.offset { "Offset" }
@@ -37,11 +37,11 @@ pub fn headings(query: &Query) -> Markup {
     }
 }
 
-pub fn rows(query: &Query, rows: &[Row]) -> Markup {
+pub fn rows(query: &Query, rows: &[Row]) -> Html {
     html! { @for row in rows { (self::row(query, row)) } }
 }
 
-fn row(query: &Query, row: &Row) -> Markup {
+fn row(query: &Query, row: &Row) -> Html {
     let line = |excerpt: &Option<Excerpt>, decoder| match excerpt {
         Some(excerpt) if excerpt.has_content() => decode(excerpt, decoder).line(),
         _ => absent(excerpt.as_ref()),
@@ -80,7 +80,7 @@ fn row(query: &Query, row: &Row) -> Markup {
     }
 }
 
-pub fn whole(query: &Query, row: &Row, setting: Setting) -> Markup {
+pub fn whole(query: &Query, row: &Row, setting: Setting) -> Html {
     let link = |path| query.record_link(path, row.partition, row.offset);
     let field = |title: &str, excerpt: &Option<Excerpt>, decoder: Option<Decoder>| {
         let name = title.to_ascii_lowercase();
@@ -181,14 +181,14 @@ pub fn json_link(query: &Query, row: &Row) -> Link {
     }
 }
 
-fn schema(by_schema: &BySchema) -> Markup {
+fn schema(by_schema: &BySchema) -> Html {
     html! {
         a href=(Link::to("schema").with("id", &by_schema.id)) { "schema " (by_schema.id) }
         @if let Err(why) = &by_schema.json { " cannot decode it: " (html::name(why)) }
     }
 }
 
-fn headers(row: &Row) -> Markup {
+fn headers(row: &Row) -> Html {
     let part = |excerpt: Option<&Excerpt>| match excerpt {
         Some(excerpt) if excerpt.size_bytes > 0 => html! {
             (decode(excerpt, None).flowing())
@@ -209,7 +209,7 @@ fn headers(row: &Row) -> Markup {
     }
 }
 
-fn facts(row: &Row) -> Markup {
+fn facts(row: &Row) -> Html {
     let batch = &row.batch;
     let clock = match batch.attributes.timestamp_type() {
         TimestampType::CreateTime => "set by the producer",
@@ -257,7 +257,7 @@ fn facts(row: &Row) -> Markup {
 }
 
 /// Marks a record that a consumer of committed records does not get, or not yet.
-pub fn transaction_badge(transaction_outcome: TransactionOutcome) -> Markup {
+pub fn transaction_badge(transaction_outcome: TransactionOutcome) -> Html {
     match transaction_outcome {
         TransactionOutcome::Plain | TransactionOutcome::Committed | TransactionOutcome::Marker => html! {},
         TransactionOutcome::Aborted => html::badge(Tone::Bad, "aborted"),
@@ -267,7 +267,7 @@ pub fn transaction_badge(transaction_outcome: TransactionOutcome) -> Markup {
 }
 
 /// Kafka's -1 means that the record has no timestamp.
-pub fn time(row: &Row) -> Markup {
+pub fn time(row: &Row) -> Html {
     if row.timestamp_ms < 0 {
         html::none()
     } else {
@@ -276,7 +276,7 @@ pub fn time(row: &Row) -> Markup {
 }
 
 /// Null or empty, in a look that no text has.
-fn absent(excerpt: Option<&Excerpt>) -> Markup {
+fn absent(excerpt: Option<&Excerpt>) -> Html {
     html! { span.absent { @if excerpt.is_some() { "empty" } @else { "null" } } }
 }
 

@@ -2,7 +2,7 @@
 
 use client::{AskError, Partitioner, Producer, Topic};
 use engine::batch::BatchBuilder;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::CommandLine;
 use operations::Quoted;
 use operations::records::{Header, JsonRecord, tombstone_warning};
@@ -19,7 +19,7 @@ use crate::link::Link;
 use crate::reply::{Notice, Outcome, Reply};
 use crate::visit::Visit;
 
-pub fn dialog(visit: &Visit, topic: &Topic, subjects: Subjects) -> Markup {
+pub fn dialog(visit: &Visit, topic: &Topic, subjects: Subjects) -> Html {
     let area = |name: &str, rows: u8, example: &str| {
         html! { textarea name=(name) rows=(rows) placeholder=(example) spellcheck="false" {} }
     };

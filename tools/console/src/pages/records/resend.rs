@@ -7,7 +7,7 @@ use std::cell::Cell;
 
 use client::TransactionOutcome;
 use engine::batch::Record;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::records::{Draft, Header, JsonRecord, Notation, header_lines, parse_header_lines};
 use operations::schema::{DecodedRecord, Side};
 use operations::{Choice, CommandLine, number};
@@ -77,7 +77,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     Ok(page.into())
 }
 
-fn part(title: &str, draft: &Draft, rows: usize) -> Markup {
+fn part(title: &str, draft: &Draft, rows: usize) -> Html {
     let name = title.to_ascii_lowercase();
     if draft.text.len() > TEXT_BYTES_MAX {
         return html! { p.muted { "The " (name) " is too large to edit, and is sent as it is." } };
@@ -100,7 +100,7 @@ fn part(title: &str, draft: &Draft, rows: usize) -> Markup {
     }
 }
 
-fn area(name: &str, text: &str, rows_min: usize) -> Markup {
+fn area(name: &str, text: &str, rows_min: usize) -> Html {
     let rows = text.lines().count().max(text.len() / 100).clamp(rows_min, 20);
     // A browser drops the first line feed of a text area.
     html! { textarea name=(name) rows=(rows) spellcheck="false" { "\n" (text) } }
@@ -141,7 +141,7 @@ pub async fn write(visit: &Visit) -> Outcome {
         .map_or(address.query.topic.as_str(), str::trim);
     let topic = visit.cluster.topic(to).await?;
     // Clients differ in where they put a key, and the records of a key belong together.
-    let own = Some(address.partition).filter(|_| has_same_key && to == address.query.topic);
+    let own = (has_same_key && to == address.query.topic).then_some(address.partition);
     let partition = visit.form.number("partition")?.or(own);
     let command = produce::command(&topic, partition);
     produce::deliver(visit, topic, partition, &record, &record.content(), command).await

@@ -1,7 +1,7 @@
 //! The form above the records.
 
 use client::{Isolation, Topic};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::decode::Decoder;
 use super::query::{COUNT_DEFAULT, COUNT_MAX, Query};
@@ -25,7 +25,7 @@ const EXAMPLES: [(&str, &str); 11] = [
     ("value=null", "tombstones"),
 ];
 
-pub fn form(query: &Query, topic: &Topic) -> Markup {
+pub fn form(query: &Query, topic: &Topic) -> Html {
     let text = html! {
         input type="search" name="text" value=(query.typed("text")) placeholder="in keys, values and headers"
             autocomplete="off" spellcheck="false";
@@ -96,7 +96,7 @@ pub fn form(query: &Query, topic: &Topic) -> Markup {
 }
 
 /// The field `partition`. `without` says what it means to choose none.
-pub fn partitions(topic: &Topic, chosen: Option<i32>, without: &str) -> Markup {
+pub fn partitions(topic: &Topic, chosen: Option<i32>, without: &str) -> Html {
     let chosen = chosen.map(|partition| partition.to_string()).unwrap_or_default();
     if topic.partitions.len() > LISTED_PARTITIONS_MAX {
         return form::text("partition", &chosen, without);

@@ -1,6 +1,6 @@
 //! Deletes versions and subjects, and sets compatibility levels.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::schema::{self, COMPATIBILITY_LEVELS};
 
 use crate::fields::argument;
@@ -14,7 +14,7 @@ use crate::visit::Visit;
 const ALL: &str = "all";
 const DEFAULT: &str = "default";
 
-pub fn delete_dialog(visit: &Visit, subject: &str, version: i32) -> Markup {
+pub fn delete_dialog(visit: &Visit, subject: &str, version: i32) -> Html {
     let version = version.to_string();
     let choices = [
         (version.as_str(), format!("only version {version}")),
@@ -53,7 +53,7 @@ pub async fn delete(visit: &Visit) -> Outcome {
 }
 
 /// Without a subject, the dialog changes the default.
-pub fn compatibility_dialog(visit: &Visit, subject: Option<&str>, level: &str) -> Markup {
+pub fn compatibility_dialog(visit: &Visit, subject: Option<&str>, level: &str) -> Html {
     let choices = COMPATIBILITY_LEVELS.into_iter().chain(subject.map(|_| DEFAULT));
     let hint = "BACKWARD: a new version reads the records of the latest one. FORWARD: the reverse. FULL: both. TRANSITIVE: of all versions.";
     let fields = form::field(

@@ -1,6 +1,6 @@
 //! The list of subjects.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::{Answer, schema};
 use serde_json::Value;
 
@@ -61,7 +61,7 @@ pub async fn show(visit: &Visit) -> Outcome {
         .into())
 }
 
-fn switched_off() -> Markup {
+fn switched_off() -> Html {
     let advice = html! {
         p {
             "The brokers can keep Avro, JSON Schema and Protobuf schemas for Confluent's serializers, and the console then shows "

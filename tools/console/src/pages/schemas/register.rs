@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use http::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::schema::{self, Candidate, Format, Reference, Registered, parse_reference, schema_lines};
 use operations::{Answer, Input};
 use serde_json::Value;
@@ -18,7 +18,7 @@ use crate::visit::Visit;
 const PASSED: &str = "The schema is compatible. Nothing was registered.";
 
 /// Leads to the form, for a new subject or for the next version of one.
-pub fn button(visit: &Visit, subject: Option<&str>) -> Markup {
+pub fn button(visit: &Visit, subject: Option<&str>) -> Html {
     let label = if subject.is_some() {
         "New version"
     } else {
@@ -60,7 +60,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     Ok(page(visit, &typed, command, json, html! {}))
 }
 
-fn page(visit: &Visit, typed: &Fields, command: impl Display, json: Value, verdict: Markup) -> Reply {
+fn page(visit: &Visit, typed: &Fields, command: impl Display, json: Value, verdict: Html) -> Reply {
     let subject = visit.query.get("name");
     let value = |name| typed.get(name).unwrap_or_default();
     let formats = [

@@ -1,6 +1,6 @@
 //! The page of one schema: as a version of its subject, or by its id.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::Answer;
 use operations::schema::{Show, Shown, parse_key, schema_lines};
 
@@ -83,7 +83,7 @@ pub async fn of_id(visit: &Visit) -> Outcome {
     Ok(Page::new(format!("Schema {id}"), command, json, body).into())
 }
 
-fn content(shown: &Shown, mut facts: Vec<(&str, Markup)>) -> Markup {
+fn content(shown: &Shown, mut facts: Vec<(&str, Html)>) -> Html {
     let entry = &shown.entry;
     facts.push(("Format", html::name(entry.format.name())));
     facts.push(("Id", html::optional(shown.id)));
@@ -102,7 +102,7 @@ fn content(shown: &Shown, mut facts: Vec<(&str, Markup)>) -> Markup {
     }
 }
 
-fn version_link(subject: &str, version: i32) -> Markup {
+fn version_link(subject: &str, version: i32) -> Html {
     html::link(
         &Link::subject(subject).with("version", version),
         &format!("{subject}, version {version}"),

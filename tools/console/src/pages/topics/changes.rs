@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use client::Topic;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::arguments::{parse_offset, parse_pair, parse_time, parse_topic_partitions};
 use operations::topic;
 
@@ -19,7 +19,7 @@ use crate::visit::Visit;
 const VISIBLE_WITHIN: Duration = Duration::from_secs(1);
 const VISIBLE_POLL: Duration = Duration::from_millis(25);
 
-pub fn creation(visit: &Visit) -> Markup {
+pub fn creation(visit: &Visit) -> Html {
     let policies = [
         ("", "default"),
         ("delete", "delete"),
@@ -73,7 +73,7 @@ pub async fn create(visit: &Visit) -> Outcome {
 }
 
 /// The coordinators rely on the partitions and the records of internal topics. Those of a mirror follow the source of its `link`.
-pub fn of_topic(visit: &Visit, topic: &Topic, link: Option<&str>) -> Markup {
+pub fn of_topic(visit: &Visit, topic: &Topic, link: Option<&str>) -> Html {
     if topic.is_internal {
         return html! {};
     }

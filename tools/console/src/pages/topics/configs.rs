@@ -2,7 +2,7 @@
 
 use client::{ConfigEntry, ConfigSource, Resource};
 use config::{Applies, Owner, Property, Unit};
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::arguments::parse_pair;
 use operations::{Context, Error, Operation, configs};
 use serde_json::Value;
@@ -50,7 +50,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     .into())
 }
 
-fn table(visit: &Visit, topic: &str, configs: &[ConfigEntry]) -> Markup {
+fn table(visit: &Visit, topic: &str, configs: &[ConfigEntry]) -> Html {
     let mut rows: Vec<Row<'_>> = configs.iter().map(Row::of).collect();
     rows.lean_sort_by_key(|row| (!row.is_of_topic(), row.source == ConfigSource::Default));
     let source = |row: &Row<'_>| match row.source {
@@ -87,7 +87,7 @@ impl<'a> Row<'a> {
         self.property.map(|property| property.documentation)
     }
 
-    fn value(&self) -> Markup {
+    fn value(&self) -> Html {
         let Some(value) = self.value.filter(|value| !value.is_empty()) else {
             return html::none();
         };
@@ -97,7 +97,7 @@ impl<'a> Row<'a> {
         }
     }
 
-    fn buttons(&self, visit: &Visit, topic: &str) -> Markup {
+    fn buttons(&self, visit: &Visit, topic: &str) -> Html {
         if self.is_read_only {
             return html! {};
         }

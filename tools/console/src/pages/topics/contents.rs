@@ -5,7 +5,7 @@ use std::time::Duration;
 use client::{ConfigEntry, Resource, Topic};
 use config::Owner;
 use futures_util::future::join;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::number;
 
 use super::readable::readable;
@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 pub type Range = (Option<u64>, Option<u64>);
 
 /// `ranges` has the order of the topic's partitions.
-pub async fn figures(visit: &Visit, topic: &Topic, ranges: impl Iterator<Item = Range>) -> Markup {
+pub async fn figures(visit: &Visit, topic: &Topic, ranges: impl Iterator<Item = Range>) -> Html {
     let resource = Resource::Topic(topic.name.clone());
     let (known, configs) = join(
         visit.cluster.known_ranges(topic),
@@ -65,7 +65,7 @@ pub async fn figures(visit: &Visit, topic: &Topic, ranges: impl Iterator<Item = 
 }
 
 /// `gap`: why some offsets have no record.
-fn count(counts: &[Option<u64>], gap: Option<&str>) -> Markup {
+fn count(counts: &[Option<u64>], gap: Option<&str>) -> Html {
     let known_count = counts.iter().flatten().count();
     let Some(sum) = counts.iter().flatten().copied().reduce(u64::saturating_add) else {
         return html::none();
@@ -87,7 +87,7 @@ fn count(counts: &[Option<u64>], gap: Option<&str>) -> Markup {
     }
 }
 
-fn noted(figure: Markup, note: &str) -> Markup {
+fn noted(figure: Html, note: &str) -> Html {
     html! { (figure) @if !note.is_empty() { " " small.note { (html::name(note)) } } }
 }
 
@@ -124,7 +124,7 @@ impl Configs {
     }
 
     /// The retention applies only with the policy `delete`.
-    fn retention(&self) -> Markup {
+    fn retention(&self) -> Html {
         let limits = self
             .limits("retention.ms", "retention.bytes")
             .filter(|_| self.has_policy("delete"));
@@ -138,7 +138,7 @@ impl Configs {
         noted(html! { (limits.as_deref().unwrap_or("no limit")) }, &note)
     }
 
-    fn cleanup(&self) -> Markup {
+    fn cleanup(&self) -> Html {
         let note = match (self.has_policy("compact"), self.has_policy("delete")) {
             (true, true) => "keeps the last record of each key, within the retention",
             (true, false) => "keeps the last record of each key",
@@ -155,9 +155,10 @@ mod tests {
 
     use super::*;
 
-    fn text(markup: &Markup) -> String {
+    fn text(markup: &Html) -> String {
         markup
-            .0
+            .clone()
+            .into_string()
             .replace("<small class=\"note\">", "(")
             .replace("</small>", ")")
     }
@@ -205,6 +206,6 @@ mod tests {
         );
         assert_eq!(text(&count(&[Some(0)], Some("why"))), "0");
         assert!(text(&count(&[Some(7), None], None)).starts_with("7 (in 1 of 2 partitions"));
-        assert_eq!(count(&[None], None).0, html::none().0);
+        assert_eq!(text(&count(&[None], None)), text(&html::none()));
     }
 }

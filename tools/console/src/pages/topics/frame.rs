@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use client::{AddedReplicas, Topic};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 
 use super::changes;
@@ -23,7 +23,7 @@ pub fn tabs(visit: &Visit, topic: &str) -> Vec<(&'static str, Link)> {
     tabs
 }
 
-pub(super) async fn page(visit: &Visit, topic: &Topic, command: impl Display, body: Markup) -> Page {
+pub(super) async fn page(visit: &Visit, topic: &Topic, command: impl Display, body: Html) -> Page {
     let link = marks::link_of(visit, &topic.name).await;
     let mut current = topic.clone();
     let added = visit
@@ -55,7 +55,7 @@ pub(super) fn trouble_counts(topic: &Topic, added: &AddedReplicas) -> (usize, us
 }
 
 /// Nothing for a healthy topic.
-pub(super) fn trouble(topic: &Topic, added: &AddedReplicas) -> Markup {
+pub(super) fn trouble(topic: &Topic, added: &AddedReplicas) -> Html {
     let (offline, under_replicated) = trouble_counts(topic, added);
     html! {
         @if offline > 0 { (html::badge(Tone::Bad, &format!("{offline} offline"))) " " }

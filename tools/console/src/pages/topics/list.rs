@@ -5,7 +5,7 @@ use std::rc::Rc;
 use client::{AddedReplicas, Topic};
 use futures_util::future::join4;
 use http::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::{number, topic};
 use serde_json::Value;
 
@@ -109,7 +109,7 @@ pub async fn show(visit: &Visit) -> Outcome {
 }
 
 /// The region stays, so that an open page gets the banner and loses it again.
-pub(super) fn stale_banner(warning: Option<&str>) -> Markup {
+pub(super) fn stale_banner(warning: Option<&str>) -> Html {
     html! {
         div #stale-metadata data-live {
             @if let Some(warning) = warning {
@@ -119,7 +119,7 @@ pub(super) fn stale_banner(warning: Option<&str>) -> Markup {
     }
 }
 
-fn summary(rows: &[Row<'_>]) -> Markup {
+fn summary(rows: &[Row<'_>]) -> Html {
     let partitions = rows.iter().map(|row| row.topic.partitions.len()).sum();
     let bytes = rows
         .iter()
@@ -131,7 +131,7 @@ fn summary(rows: &[Row<'_>]) -> Markup {
     }
 }
 
-fn table(visit: &Visit, rows: &[Row<'_>]) -> Markup {
+fn table(visit: &Visit, rows: &[Row<'_>]) -> Html {
     let empty = html! {
         p { "Create a topic, and then write the first record to it." }
         (html::command_line("ringlog topic create orders --partitions 6"))
@@ -178,7 +178,7 @@ impl Row<'_> {
     }
 }
 
-fn name(row: &Row<'_>) -> Markup {
+fn name(row: &Row<'_>) -> Html {
     html! {
         (html::link(&Link::topic(&row.topic.name), &row.topic.name))
         @if row.topic.is_internal { " " (html::badge(Tone::Plain, "internal")) }
@@ -192,7 +192,7 @@ fn severity(row: &Row<'_>) -> u64 {
     ((offline as u64) << 32) + under_replicated as u64
 }
 
-fn state(row: &Row<'_>) -> Markup {
+fn state(row: &Row<'_>) -> Html {
     match severity(row) {
         0 if row.is_stale => html::badge(Tone::Warn, "unknown"),
         0 => html! { span.muted { "in sync" } },
@@ -200,7 +200,7 @@ fn state(row: &Row<'_>) -> Markup {
     }
 }
 
-fn lag(row: &Row<'_>) -> Markup {
+fn lag(row: &Row<'_>) -> Html {
     let lag = row.lag();
     match lag.records {
         Some(1..) => html! { a href=(Link::to("topic-groups").with("name", &row.topic.name)) { (lag) } },

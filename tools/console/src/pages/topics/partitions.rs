@@ -2,7 +2,7 @@
 
 use client::{OffsetSpec, Offsets, Partition, Topic};
 use futures_util::future::join3;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::{number, topic};
 
 use super::list::stale_banner;
@@ -88,7 +88,7 @@ async fn offsets(visit: &Visit, topic: &Topic) -> (Option<Offsets>, Offsets) {
     (Some(firsts), ends)
 }
 
-fn figures(topic: &Topic, traffic: Option<&TopicTraffic>) -> Markup {
+fn figures(topic: &Topic, traffic: Option<&TopicTraffic>) -> Html {
     let shown = |number: Option<u64>, unit: fn(u64) -> String| {
         number.map_or_else(html::none, |number| html! { (unit(number)) })
     };
@@ -129,7 +129,7 @@ fn figures(topic: &Topic, traffic: Option<&TopicTraffic>) -> Markup {
     ])
 }
 
-fn table(visit: &Visit, topic: &str, rows: &[Row<'_>]) -> Markup {
+fn table(visit: &Visit, topic: &str, rows: &[Row<'_>]) -> Html {
     let largest = rows.iter().filter_map(|row| row.bytes).max().unwrap_or(0);
     let size = |row: &Row<'_>| match row.bytes {
         Some(bytes) => html! { (number::bytes(bytes)) " " (html::bar(Tone::Plain, bytes, largest)) },
@@ -155,14 +155,14 @@ fn table(visit: &Visit, topic: &str, rows: &[Row<'_>]) -> Markup {
         .render(visit, html! {})
 }
 
-fn leader(row: &Row<'_>) -> Markup {
+fn leader(row: &Row<'_>) -> Html {
     match row.partition.has_leader() {
         true => html! { (row.partition.leader) },
         false => html::badge(Tone::Bad, "no leader"),
     }
 }
 
-fn replicas(partition: &Partition) -> Markup {
+fn replicas(partition: &Partition) -> Html {
     let badge = |broker: &i32| match (partition.offline.contains(broker), partition.isr.contains(broker)) {
         (true, _) => html::badge(Tone::Bad, &format!("{broker} offline")),
         (false, false) => html::badge(Tone::Warn, &format!("{broker} out of sync")),
@@ -171,7 +171,7 @@ fn replicas(partition: &Partition) -> Markup {
     html! { span.replicas { @for broker in &partition.replicas { (badge(broker)) } } }
 }
 
-fn in_sync(row: &Row<'_>) -> Markup {
+fn in_sync(row: &Row<'_>) -> Html {
     let Row { partition, .. } = row;
     if row.is_stale {
         return html::badge(Tone::Warn, "unknown");

@@ -1,7 +1,7 @@
 //! How much of each partition is on the disks, and how much in the bucket.
 
 use client::Tiers;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::number;
 
 use crate::html::list::List;
@@ -9,7 +9,7 @@ use crate::html::{self, Tone};
 use crate::visit::Visit;
 
 /// Nothing for a topic that does not use a bucket.
-pub(super) fn section(visit: &Visit, partitions: &[Tiers]) -> Markup {
+pub(super) fn section(visit: &Visit, partitions: &[Tiers]) -> Html {
     if partitions.is_empty() {
         return html! {};
     }
@@ -41,7 +41,7 @@ pub(super) fn section(visit: &Visit, partitions: &[Tiers]) -> Markup {
     )
 }
 
-fn uploads(partition: &Tiers) -> Markup {
+fn uploads(partition: &Tiers) -> Html {
     match (&partition.cause, partition.lag_ms) {
         (Some(cause), _) => html! { (html::badge(Tone::Warn, "held back")) " " (html::name(cause)) },
         (None, 0) => html! { span.muted { "up to date" } },

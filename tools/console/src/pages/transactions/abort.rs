@@ -1,6 +1,6 @@
 //! Aborts a transaction: through its coordinator, or in one partition if it hangs.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::transaction::Abort;
 
 use crate::fields::argument;
@@ -10,7 +10,7 @@ use crate::link::Link;
 use crate::reply::Outcome;
 use crate::visit::Visit;
 
-pub fn of_coordinated(visit: &Visit, id: &str) -> Markup {
+pub fn of_coordinated(visit: &Visit, id: &str) -> Html {
     let warning = html! {
         p { "The transaction that " b { (html::name(id)) } " has open at that moment is aborted in all its partitions. "
             "Consumers of committed records will never see its records." }
@@ -30,7 +30,7 @@ pub async fn coordinated(visit: &Visit) -> Outcome {
     visit.change(command, Link::to("transactions"), text).await
 }
 
-pub fn of_hanging(visit: &Visit, topic: &str, partition: i64, start_offset: i64) -> Markup {
+pub fn of_hanging(visit: &Visit, topic: &str, partition: i64, start_offset: i64) -> Html {
     let warning = html! {
         p { "The transaction at offset " (start_offset) " of " b { (html::name(topic)) "-" (partition) } " is aborted in this partition only. "
             "Consumers of committed records then go on, and never see its records." }

@@ -1,7 +1,7 @@
 //! The search for hanging transactions. It opens every log that it asks about, so it runs only when the user starts it.
 
 use client::ProducerState;
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::arguments::parse_topic_partitions;
 use operations::duration::parse_duration;
 use operations::number;
@@ -63,7 +63,7 @@ fn command(topic: Option<&str>, age: Option<&str>) -> Result<FindHanging, Failur
     })
 }
 
-fn table(visit: &Visit, found: &[ProducerState]) -> Markup {
+fn table(visit: &Visit, found: &[ProducerState]) -> Html {
     let last_record = |row: &ProducerState| Some(row.last_timestamp_ms).filter(|ms| *ms >= 0);
     let button = |row: &ProducerState| match row.start_offset {
         Some(offset) => abort::of_hanging(visit, &row.topic, row.partition.into(), offset),

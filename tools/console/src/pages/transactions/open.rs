@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use client::{HeldPartition, OpenTransactions, TopicPartitions, Transaction};
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::number;
 use operations::transaction::{self, States};
 use serde_json::Value;
@@ -73,7 +73,7 @@ fn age_ms(since_ms: i64) -> Option<u64> {
     (since_ms >= 0).then(|| reactor::wall_ms().saturating_sub(since_ms).max(0).cast_unsigned())
 }
 
-fn transactions(visit: &Visit, open: &OpenTransactions) -> Markup {
+fn transactions(visit: &Visit, open: &OpenTransactions) -> Html {
     let state = |row: &Transaction| {
         html::badge(
             if row.is_ongoing() { Tone::Plain } else { Tone::Warn },
@@ -114,7 +114,7 @@ fn transactions(visit: &Visit, open: &OpenTransactions) -> Markup {
         )
 }
 
-fn held(visit: &Visit, open: &OpenTransactions) -> Markup {
+fn held(visit: &Visit, open: &OpenTransactions) -> Html {
     let ids = open
         .transactions
         .iter()

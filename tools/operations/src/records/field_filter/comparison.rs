@@ -41,7 +41,7 @@ impl Comparison {
             Operator::Equal(case) => case,
             _ => Case::Ignore,
         };
-        let bare = Some(value.text.as_str()).filter(|_| !value.is_quoted);
+        let bare = (!value.is_quoted).then_some(value.text.as_str());
         Comparison {
             operator,
             text: Needle::new(value.text.as_bytes(), case),

@@ -1,7 +1,7 @@
 //! JSON, token by token. No tree is built, so numbers keep their digits, keys their order and their repetitions, and depth costs
 //! no stack.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::text;
 
@@ -110,7 +110,7 @@ fn literal(text: &str, is_cut: bool) -> Option<usize> {
 }
 
 /// The first tokens on one line.
-pub fn line(tokens: &[Token<'_>], mut bytes_max: usize) -> Markup {
+pub fn line(tokens: &[Token<'_>], mut bytes_max: usize) -> Html {
     let first = tokens.iter().map_while(|token| {
         let text = text::prefix(token.text, bytes_max);
         bytes_max = bytes_max.saturating_sub(token.text.len());
@@ -119,7 +119,7 @@ pub fn line(tokens: &[Token<'_>], mut bytes_max: usize) -> Markup {
     html! { @for token in first { (coloured(token)) @if token.kind == Kind::Comma { " " } } }
 }
 
-pub fn indented(tokens: &[Token<'_>]) -> Markup {
+pub fn indented(tokens: &[Token<'_>]) -> Html {
     let (mut depth, mut before) = (0_usize, None);
     let placed = tokens.iter().map(|token| {
         let is_indented = depth <= INDENTED_DEPTH_MAX;
@@ -141,7 +141,7 @@ pub fn indented(tokens: &[Token<'_>]) -> Markup {
     }
 }
 
-fn coloured(token: Token<'_>) -> Markup {
+fn coloured(token: Token<'_>) -> Html {
     let class = match token.kind {
         Kind::Open | Kind::Close | Kind::Comma => return html! { (token.text) },
         Kind::Colon => return html! { ": " },

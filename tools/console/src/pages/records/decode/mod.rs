@@ -4,7 +4,7 @@ mod hex;
 mod json;
 mod text;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use operations::records::is_likely_text;
 
 pub use self::text::line;
@@ -116,7 +116,7 @@ impl Decoded<'_> {
     }
 
     /// The beginning, for a cell of a list.
-    pub fn line(&self) -> Markup {
+    pub fn line(&self) -> Html {
         match &self.content {
             Content::Json(tokens) => html! { span.json { (json::line(tokens, LINE_BYTES)) } },
             Content::Text(content) => line(text::prefix(content, LINE_BYTES)),
@@ -127,7 +127,7 @@ impl Decoded<'_> {
     }
 
     /// The whole content, to be wrapped by the browser.
-    pub fn flowing(&self) -> Markup {
+    pub fn flowing(&self) -> Html {
         match &self.content {
             Content::Json(tokens) => html! { span.json { (json::line(tokens, usize::MAX)) } },
             Content::Text(content) => line(content),
@@ -136,7 +136,7 @@ impl Decoded<'_> {
     }
 
     /// The whole content, in lines.
-    pub fn block(&self) -> Markup {
+    pub fn block(&self) -> Html {
         // The element inside keeps a first line feed, which a browser drops right after `pre`.
         match &self.content {
             Content::Json(tokens) => html! { pre.json tabindex="0" { code { (json::indented(tokens)) } } },

@@ -1,6 +1,6 @@
 //! Bytes as UTF-8. Control and bidirectional characters show as escapes, in a colour that tells them from a typed backslash.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use types::printable;
 
 use crate::pages::records::row::Excerpt;
@@ -21,15 +21,15 @@ pub fn prefix(text: &str, bytes_max: usize) -> &str {
     &text[..end.unwrap_or(0)]
 }
 
-pub fn line(text: &str) -> Markup {
+pub fn line(text: &str) -> Html {
     escaped(text, |_| false)
 }
 
-pub fn lines(text: &str) -> Markup {
+pub fn lines(text: &str) -> Html {
     escaped(text, |character| matches!(character, '\n' | '\t'))
 }
 
-fn escaped(text: &str, is_kept: fn(char) -> bool) -> Markup {
+fn escaped(text: &str, is_kept: fn(char) -> bool) -> Html {
     let is_escaped = |character: char| {
         let mut buffer = [0; 4];
         let alone = &*character.encode_utf8(&mut buffer);
