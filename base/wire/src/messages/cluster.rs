@@ -5,11 +5,11 @@ use kafka_protocol::protocol::StrBytes;
 use super::row::apis;
 
 apis! {
-    18, 0..=5, flexible 3: declared ApiVersionsRequest => extended ApiVersionsResponse;
+    18, 0..=5, flexible 3: declared ApiVersionsRequest => wrapped ApiVersionsResponse;
     34, 1..=2, flexible 2: library AlterReplicaLogDirsRequest {
         Dirs: [{ Path: String, Topics: [{ Name: String, Partitions: [I32] }] }],
     } => library AlterReplicaLogDirsResponse;
-    35, 1..=5, flexible 2: extended DescribeLogDirsRequest {
+    35, 1..=5, flexible 2: wrapped DescribeLogDirsRequest {
         Topics: [{ Topic: String, Partitions: [I32] }] [null],
     } => declared DescribeLogDirsResponse;
     43, 0..=2, flexible 2: library ElectLeadersRequest {

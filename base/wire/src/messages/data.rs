@@ -46,7 +46,7 @@ apis! {
         }] [since 7],
         RackId: String [since 11],
     } => library FetchResponse;
-    2, 1..=11, flexible 6: extended ListOffsetsRequest {
+    2, 1..=11, flexible 6: wrapped ListOffsetsRequest {
         ReplicaId: I32,
         IsolationLevel: I8 [since 2],
         Topics: [{
@@ -54,7 +54,7 @@ apis! {
             Partitions: [{ PartitionIndex: I32, CurrentLeaderEpoch: I32 [since 4], Timestamp: I64 }],
         }],
         TimeoutMs: I32 [since 10],
-    } => extended ListOffsetsResponse;
+    } => wrapped ListOffsetsResponse;
     21, 0..=2, flexible 2: library DeleteRecordsRequest {
         Topics: [{ Name: String, Partitions: [{ PartitionIndex: I32, Offset: I64 }] }],
         TimeoutMs: I32,

@@ -4,8 +4,8 @@
 //! | word | type |
 //! |---|---|
 //! | `library` | kafka-protocol's |
-//! | `extended` | a wrapper of kafka-protocol's, for a newer version with the bytes of the library's newest |
-//! | `declared` | declared in the same file: the library lacks a version or the whole API, or the group coordinator uses the type |
+//! | `wrapped` | a wrapper of kafka-protocol's, which can pair a request with a declared response |
+//! | `declared` | declared in the same file: its fields have our types, as the coordinators need them |
 //! | `shared` | the declared response of another API, which has the same bytes |
 //!
 //! The library does not publish its schemas, so a row lists the fields of the library's request for [`crate::shape`].

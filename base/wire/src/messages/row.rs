@@ -54,8 +54,8 @@ macro_rules! kind {
 macro_rules! message {
     (library $($rest:tt)*) => {};
     (shared $($rest:tt)*) => {};
-    (extended $name:ident, $min:literal, $max:literal, $($rest:tt)*) => {
-        /// The newest version has the bytes of kafka-protocol's newest.
+    (wrapped $name:ident, $min:literal, $max:literal, $($rest:tt)*) => {
+        /// kafka-protocol's message, as a type of this crate.
         #[derive(Debug, Clone, Default, PartialEq)]
         pub struct $name(pub kafka_protocol::messages::$name);
 
@@ -63,10 +63,6 @@ macro_rules! message {
             use kafka_protocol::messages::$name as Inner;
             use kafka_protocol::protocol::buf::{ByteBuf, ByteBufMut};
             use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, VersionRange};
-
-            fn inner(version: i16) -> i16 {
-                if version == $max { Inner::VERSIONS.max } else { version }
-            }
 
             impl std::ops::Deref for $name {
                 type Target = Inner;
@@ -101,17 +97,17 @@ macro_rules! message {
 
             impl Encodable for $name {
                 fn encode<B: ByteBufMut>(&self, buf: &mut B, version: i16) -> anyhow::Result<()> {
-                    self.0.encode(buf, inner(version))
+                    self.0.encode(buf, version)
                 }
 
                 fn compute_size(&self, version: i16) -> anyhow::Result<usize> {
-                    self.0.compute_size(inner(version))
+                    self.0.compute_size(version)
                 }
             }
 
             impl Decodable for $name {
                 fn decode<B: ByteBuf>(buf: &mut B, version: i16) -> anyhow::Result<Self> {
-                    Inner::decode(buf, inner(version)).map($name)
+                    Inner::decode(buf, version).map($name)
                 }
             }
         };

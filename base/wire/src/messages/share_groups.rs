@@ -12,7 +12,7 @@ use super::row::apis;
 apis! {
     76, 1..=1, flexible 0: declared ShareGroupHeartbeatRequest => shared ConsumerGroupHeartbeatResponse;
     77, 1..=1, flexible 0: declared ShareGroupDescribeRequest => declared ShareGroupDescribeResponse;
-    78, 1..=2, flexible 0: declared ShareFetchRequest => extended ShareFetchResponse;
+    78, 1..=2, flexible 0: declared ShareFetchRequest => wrapped ShareFetchResponse;
     79, 1..=2, flexible 0: declared ShareAcknowledgeRequest => declared ShareAcknowledgeResponse;
     83, 0..=0, flexible 0: library InitializeShareGroupStateRequest {
         GroupId: String,
@@ -23,16 +23,16 @@ apis! {
         Topics: [{ TopicId: Uuid, Partitions: [{ Partition: I32, LeaderEpoch: I32 }] }],
     } => library ReadShareGroupStateResponse, unthrottled;
     85, 0..=1, flexible 0: declared WriteShareGroupStateRequest
-        => extended WriteShareGroupStateResponse, unthrottled;
+        => wrapped WriteShareGroupStateResponse, unthrottled;
     86, 0..=0, flexible 0: library DeleteShareGroupStateRequest {
         GroupId: String,
         Topics: [{ TopicId: Uuid, Partitions: [{ Partition: I32 }] }],
     } => library DeleteShareGroupStateResponse, unthrottled;
-    87, 0..=1, flexible 0: extended ReadShareGroupStateSummaryRequest {
+    87, 0..=1, flexible 0: wrapped ReadShareGroupStateSummaryRequest {
         GroupId: String,
         Topics: [{ TopicId: Uuid, Partitions: [{ Partition: I32, LeaderEpoch: I32 }] }],
     } => declared ReadShareGroupStateSummaryResponse, unthrottled;
-    90, 0..=1, flexible 0: extended DescribeShareGroupOffsetsRequest {
+    90, 0..=1, flexible 0: wrapped DescribeShareGroupOffsetsRequest {
         Groups: [{ GroupId: String, Topics: [{ TopicName: String, Partitions: [I32] }] [null] }],
     } => declared DescribeShareGroupOffsetsResponse;
     91, 0..=0, flexible 0: library AlterShareGroupOffsetsRequest {

@@ -30,10 +30,10 @@ apis! {
         ProducerEpoch: I16,
         Committed: I8,
     } => library EndTxnResponse;
-    27, 1..=2, flexible 1: declared WriteTxnMarkersRequest => extended WriteTxnMarkersResponse, unthrottled;
+    27, 1..=2, flexible 1: declared WriteTxnMarkersRequest => wrapped WriteTxnMarkersResponse, unthrottled;
     65, 0..=0, flexible 0: library DescribeTransactionsRequest { TransactionalIds: [String] }
         => library DescribeTransactionsResponse;
-    66, 0..=2, flexible 0: declared ListTransactionsRequest => extended ListTransactionsResponse;
+    66, 0..=2, flexible 0: declared ListTransactionsRequest => wrapped ListTransactionsResponse;
 }
 
 crate::structures! {
