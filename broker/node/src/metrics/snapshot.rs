@@ -201,7 +201,19 @@ pub fn render(own: Snapshot, process: Snapshot, format: Format) -> Result<String
     if format == Format::OpenMetrics {
         text::encode_eof(&mut text)?;
     }
-    Ok(text)
+    Ok(with_empty_braces(&text))
+}
+
+/// Writes a sample without labels as `name{} 1`. The library omits the braces, but scripts of our users match them.
+fn with_empty_braces(text: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    for line in text.split_inclusive('\n') {
+        match line.split_once(' ') {
+            Some((name, value)) if !name.contains(['#', '{']) => out.extend([name, "{} ", value]),
+            _ => out.push_str(line),
+        }
+    }
+    out
 }
 
 #[cfg(test)]
@@ -235,7 +247,7 @@ mod tests {
             text.contains("ringlog_topic_messages_in_total{topic=\"a\\\"b\"} 4"),
             "{text}"
         );
-        assert!(text.contains("ringlog_partitions{} 6.0"), "{text}"); // no labels, as the library writes it
+        assert!(text.contains("ringlog_partitions{} 6.0"), "{text}");
         assert!(
             text.contains("ringlog_request_seconds_count{api=\"Fetch\"} 2"),
             "{text}"
