@@ -54,14 +54,15 @@ impl Sysroot {
             Sysroot::Native => {
                 list = shell::program("ldd");
                 list.env("LD_PRELOAD", opened).arg(program);
+                list.env("LD_LIBRARY_PATH", debian_libraries());
             }
             Sysroot::Unpacked(target, tree) => {
                 list = target.emulated(&tree.path(""), program);
                 let variables = format!("LD_TRACE_LOADED_OBJECTS=1,LD_PRELOAD={}", opened.display());
-                list.env("QEMU_SET_ENV", variables);
+                list.env("QEMU_SET_ENV", variables).env_remove("LD_LIBRARY_PATH");
             }
         }
-        let listed = shell::output(list.env_remove("LD_LIBRARY_PATH"))?;
+        let listed = shell::output(&mut list)?;
         let indented = listed
             .lines()
             .filter(|line| line.starts_with('\t') && line.contains(" (0x"));
@@ -80,10 +81,18 @@ impl Sysroot {
 
     pub fn dpkg_shlibdeps(&self) -> Command {
         let mut search = shell::program("dpkg-shlibdeps");
-        if let Sysroot::Unpacked(target, tree) = self {
-            search.env("DEB_HOST_ARCH", target.architecture);
-            search.arg(format!("-S{}", tree.path("").display()));
-        }
+        match self {
+            Sysroot::Native => search.arg(format!("-l{}", debian_libraries())),
+            Sysroot::Unpacked(target, tree) => {
+                search.env("DEB_HOST_ARCH", target.architecture);
+                search.arg(format!("-S{}", tree.path("").display()))
+            }
+        };
         search
     }
+}
+
+/// The folder to search first. A compiler that is installed beside Debian's puts its own libgcc ahead, which belongs to no package.
+fn debian_libraries() -> String {
+    format!("/lib/{}-linux-gnu", std::env::consts::ARCH)
 }
