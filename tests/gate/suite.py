@@ -54,7 +54,7 @@ def run(t):
         assert "shard" in stacks and "state" in stacks, stacks
         # Without root, Linux may refuse the debugger. A release build has frames, but no names for them.
         has_symbols = ".symtab" in subprocess.check_output(["readelf", "--sections", RINGLOG], text=True)
-        assert os.geteuid() != 0 or ("reactor::" if has_symbols else "#2 ") in stacks, stacks
+        assert os.geteuid() != 0 or ("::background::" if has_symbols else "#2 ") in stacks, stacks
         [log] = folder.glob("ringlog-test-stuck-*/output.txt")
         assert "ringlog ready:" in log.read_text()
 

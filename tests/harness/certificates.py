@@ -11,7 +11,9 @@ class Certificates:
     def __init__(self, folder):
         self.folder = folder
         for name in ["ca", "foreign-ca"]:
-            self.run("openssl", "req", "-x509", *self.new_key(name), "-days", DAYS, "-subj", f"/CN={name}", "-out", f"{name}.pem")
+            # Python rejects an authority without this extension.
+            self.run("openssl", "req", "-x509", *self.new_key(name), "-days", DAYS, "-subj", f"/CN={name}",
+                     "-addext", "keyUsage=critical,keyCertSign,cRLSign", "-out", f"{name}.pem")
 
     def run(self, *line):
         command(["env", f"--chdir={self.folder}", *line])

@@ -50,14 +50,18 @@ class Client:
     def has(self, item):
         return not any(item in items for items, _ in self.gaps)
 
+    def on_its_jvm(self, line):
+        """The SASL of older releases needs a method that Java 24 has disabled."""
+        return [INSTALLED / "jdk/bin/java", *line[1:]] if numbers(self.release) < [3, 9, 1] else line
+
     def command(self, folder):
         # The libraries of the codecs unpack themselves into the temporary folder, and stay there when the JVM is killed.
         temporary = f"-Djava.io.tmpdir={folder}"
         match self.library:
             case "java":
-                return java(f"clients-{self.release}+classes-versions", temporary, "Driver", heap="128m")
+                return self.on_its_jvm(java(f"clients-{self.release}+classes-versions", temporary, "Driver", heap="128m"))
             case "streams":
-                return java(f"streams-{self.release}+classes-{self.name}", temporary, "StreamsDriver", heap="256m")
+                return self.on_its_jvm(java(f"streams-{self.release}+classes-{self.name}", temporary, "StreamsDriver", heap="256m"))
             case "librdkafka" | "kafka-python":
                 return [INSTALLED / self.name / "bin/python", HERE / f"python/{self.library.replace('-', '_')}_driver.py"]
             case "sarama" | "kafka-go":

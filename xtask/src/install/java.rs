@@ -7,6 +7,10 @@ use std::path::{Path, PathBuf};
 use super::stamp::once;
 use crate::shell::{self, Done};
 
+pub const JAVA: &str = "25";
+/// Runs the clients before 3.9.1, whose SASL needs a method that Java 24 has disabled.
+pub const OLD_JAVA: &str = "17";
+
 const NEWEST_CLIENT: &str = "4.4.0";
 const CLIENT_VERSIONS: [&str; 2] = ["4.3.1", NEWEST_CLIENT];
 const TOOLS: &str = "tools-4.3.1";
@@ -41,7 +45,13 @@ pub fn clients_and_tools() -> Done {
     sources.push(shell::root().join("tests/cluster/Load.java"));
     sources.push(shell::root().join("tests/kubernetes/Writer.java"));
     sources.push(shell::root().join("tests/mirror/Mover.java"));
-    compile("java", &sources, &folder("clients-4.4.0"), &folder("classes"))
+    compile(
+        "java",
+        JAVA,
+        &sources,
+        &folder("clients-4.4.0"),
+        &folder("classes"),
+    )
 }
 
 /// The application of a suite in `tests/clients`, whose folder has its sources and a pom.xml that names its library.
@@ -49,7 +59,13 @@ pub fn application(name: &str) -> Done {
     let source = format!("tests/clients/{name}");
     jars(name, &source, &[])?;
     let sources = java_files(&shell::root().join(source))?;
-    compile(name, &sources, &folder(name), &folder(&format!("classes-{name}")))
+    compile(
+        name,
+        JAVA,
+        &sources,
+        &folder(name),
+        &folder(&format!("classes-{name}")),
+    )
 }
 
 /// The program of the suite `clients/versions`. It is compiled against the newest client, and runs with all.
@@ -57,7 +73,7 @@ pub fn versions_driver() -> Done {
     client(NEWEST_CLIENT)?;
     let sources = java_files(&shell::root().join(VERSIONS_DRIVER))?;
     let jars = folder(&format!("clients-{NEWEST_CLIENT}"));
-    compile("versions", &sources, &jars, &folder("classes-versions"))
+    compile("versions", OLD_JAVA, &sources, &jars, &folder("classes-versions"))
 }
 
 /// A release of Kafka Streams, and the program of the suite `clients/versions` for it.
@@ -68,6 +84,7 @@ pub fn streams_with_driver(version: &str) -> Done {
     sources.extend(java_files(&shell::root().join(STREAMS_DRIVER))?);
     compile(
         &name,
+        OLD_JAVA,
         &sources,
         &folder(&name),
         &folder(&format!("classes-{name}")),
@@ -103,10 +120,12 @@ fn java_files(folder: &Path) -> Done<Vec<PathBuf>> {
     Ok(files)
 }
 
-fn compile(name: &str, sources: &[PathBuf], jars: &Path, classes: &Path) -> Done {
+fn compile(name: &str, release: &str, sources: &[PathBuf], jars: &Path, classes: &Path) -> Done {
     once(&format!("{name}-classes"), sources, classes, || {
         let mut javac = shell::program("javac");
-        javac.args(["-Xlint:all", "-Werror", "-d"]).arg(classes);
+        javac
+            .args(["--release", release, "-Xlint:all", "-Werror", "-d"])
+            .arg(classes);
         javac.arg("-cp").arg(jars.join("*")).args(sources);
         shell::run(&mut javac)
     })

@@ -89,7 +89,12 @@ const NEEDS: &[Need] = &[
     cached("cargo-fuzz", &[program("c++", "g++")], cargo_fuzz),
 ];
 
-const JDK: Requirement = program("javac", "default-jdk-headless");
+const JDK: Requirement = Requirement {
+    name: "Java 25",
+    is_met: |_| succeeds("javac", &["--release", java::JAVA, "--version"]),
+    remedy: Remedy::Packages("openjdk-25-jdk-headless"),
+};
+
 const MVN: Requirement = program("mvn", "maven");
 const MAVEN: &[Requirement] = &[JDK, MVN];
 const MMDEBSTRAP: Requirement = program("mmdebstrap", "mmdebstrap");

@@ -1,7 +1,8 @@
 //! Installs the releases of clients that `tests/clients/versions/releases.txt` lists.
 
-use super::java;
 use super::libraries::{go_programs, old_client};
+use super::stamp::once;
+use super::{java, servers};
 use crate::shell::{self, Done};
 
 const SUITE: &str = "tests/clients/versions";
@@ -10,6 +11,12 @@ const SUITE: &str = "tests/clients/versions";
 pub fn of_gate() -> Done {
     releases("gate")?;
     java::versions_driver()?;
+    once(
+        "old-java",
+        &[],
+        &shell::cache().join("versions/jdk/bin/java"),
+        || servers::conda_forge("versions/jdk", &[&format!("openjdk={}", java::OLD_JAVA)]),
+    )?;
     go_programs("versions/go/", &format!("{SUITE}/go"))
 }
 
