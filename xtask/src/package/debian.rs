@@ -25,6 +25,8 @@ pub fn build(contents: &Contents, tree: &Tree, out: &Path) -> Done<PathBuf> {
         deployed("debian/copyright")?,
         PLAIN,
     )?;
+    let overrides = deployed("debian/lintian-overrides")?;
+    tree.write("usr/share/lintian/overrides/ringlog", overrides, PLAIN)?;
     let changelog = format!("usr/{DOCUMENTS}/changelog");
     let date = contents.date("--rfc-email")?;
     let entry = format!(
