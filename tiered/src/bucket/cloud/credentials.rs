@@ -109,6 +109,8 @@ pub(super) fn gcs(
             GoogleCloudStorageBuilder::new()
         }
     };
+    // A batch of deletions needs the JSON API, which proxies and compatible stores may lack. All other requests use the XML API.
+    let builder = builder.with_disable_bulk_delete(true);
     Ok(match &store.endpoint {
         Some(endpoint) => builder.with_base_url(endpoint),
         None => builder,
