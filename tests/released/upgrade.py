@@ -90,8 +90,9 @@ def build(release):
         folder.mkdir(parents=True, exist_ok=True)
         command(["git", "-C", ROOT, "archive", "--output", folder / "source.tar", release])
         command(["tar", "-C", folder, "-xf", folder / "source.tar"])
-        command(["env", f"--chdir={folder}", "cargo", "build", "--release", "--locked", "--bin", "ringlog", "--target-dir", "target"],
-                timeout=BUILD_SECONDS)
+        # A release denies lints that find more in a newer compiler.
+        command(["env", f"--chdir={folder}", "RUSTFLAGS=--cap-lints=warn", "cargo", "build", "--release", "--locked", "--bin", "ringlog",
+                 "--target-dir", "target"], timeout=BUILD_SECONDS)
     return program
 
 
