@@ -6,6 +6,7 @@ are no pauses between the commands, so each must wait for what it needs.
 
 import os
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -13,7 +14,7 @@ import tempfile
 from pathlib import Path
 
 import evidence
-from broker import RINGLOG, ROOT
+from broker import RINGLOG, ROOT, Broker
 from cluster import Metadata
 from suite import TIMEOUT_SECONDS, wait_until
 from wire import Closed, Wire
@@ -117,6 +118,19 @@ def first_hour(t):
     for commands, documents in blocks("schemas"):
         with t.case(f"a record by its schema, pasted from {' and '.join(documents)}"):
             paste(commands, judge_schemas)
+
+    # The runs take a minute, and Kafka's start half as long again.
+    for commands, documents in blocks("bench") if t.pace != "quick" else []:
+        with t.case(f"a benchmark beside Kafka, pasted from {' and '.join(documents)}"):
+            kafka = Broker(name="kafka", target="kafka")
+            t.keep(kafka)
+            with kafka:
+                paste(f"ln -s {shlex.quote(str(ROOT / 'benches'))} .\nKAFKA={kafka.bootstrap}\n{commands}", judge_report)
+
+
+def judge_report(shell):
+    page = (shell.folder / "report.html").read_text()
+    assert "Kafka" in page and "ringlog" in page and "<svg" in page, page[:500]
 
 
 def judge_schemas(shell):
