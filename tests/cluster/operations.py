@@ -119,7 +119,7 @@ def first_hour(t):
         with t.case(f"a record by its schema, pasted from {' and '.join(documents)}"):
             paste(commands, judge_schemas)
 
-    # The runs take a minute, and Kafka's start half as long again.
+    # The runs take a minute, which is too long for the gate.
     for commands, documents in blocks("bench") if t.pace != "quick" else []:
         with t.case(f"a benchmark beside Kafka, pasted from {' and '.join(documents)}"):
             kafka = Broker(name="kafka", target="kafka")
