@@ -19,6 +19,7 @@ mod request_of;
 mod sasl;
 mod store_status;
 pub mod utc;
+pub mod utf_16;
 mod uuid_text;
 
 pub use access::{AclOperation, CLUSTER_NAME, PatternType, PermissionType, ResourceType};

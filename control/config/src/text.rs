@@ -17,6 +17,13 @@ const UTF_16: &str = "UTF-16";
 /// Decodes UTF-8, and UTF-16 in both byte orders, with or without a byte order mark. Decodes all other bytes
 /// as Latin-1, like Java's properties.
 pub fn decode_text(bytes: &[u8]) -> Result<String, TextError> {
+    if let Some(decoded) = types::utf_16::decode(bytes) {
+        return match decoded {
+            Ok(text) if text.contains('\0') => Err(TextError::NotText), // found in UTF-32
+            Ok(text) => Ok(text),
+            Err(at) => Err(TextError::Damaged { encoding: UTF_16, at }),
+        };
+    }
     match bytes {
         [0xef, 0xbb, 0xbf, rest @ ..] => match std::str::from_utf8(rest) {
             Ok(text) => Ok(text.to_owned()),
@@ -25,11 +32,6 @@ pub fn decode_text(bytes: &[u8]) -> Result<String, TextError> {
                 at: 3 + error.valid_up_to(),
             }),
         },
-        [0xff, 0xfe, ..] => utf_16(bytes, u16::from_le_bytes),
-        [0xfe, 0xff, ..] => utf_16(bytes, u16::from_be_bytes),
-        // Properties and JSON begin with an ASCII character, whose other byte is zero in UTF-16.
-        [1..=255, 0, ..] => utf_16(bytes, u16::from_le_bytes),
-        [0, 1..=255, ..] => utf_16(bytes, u16::from_be_bytes),
         _ if bytes.contains(&0) => Err(TextError::NotText),
         _ => Ok(match std::str::from_utf8(bytes) {
             Ok(text) => text.to_owned(),
@@ -42,30 +44,6 @@ pub fn decode_text(bytes: &[u8]) -> Result<String, TextError> {
 pub fn decode_text_lossy(bytes: &[u8]) -> String {
     decode_text(bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes).into_owned())
 }
-
-fn utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, TextError> {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let mut text = String::with_capacity(pairs.len());
-    let mut at = 0;
-    let damaged = |at| TextError::Damaged { encoding: UTF_16, at };
-    for decoded in char::decode_utf16(pairs.iter().map(|pair| unit(*pair))) {
-        let character = decoded.map_err(|_| damaged(at))?;
-        if character == '\0' {
-            return Err(TextError::NotText); // found in UTF-32
-        }
-        if at > 0 || character != MARK {
-            text.push(character);
-        }
-        at += 2 * character.len_utf16();
-    }
-    if rest.is_empty() {
-        Ok(text)
-    } else {
-        Err(damaged(at))
-    }
-}
-
-const MARK: char = '\u{feff}';
 
 #[cfg(test)]
 mod tests {
@@ -80,7 +58,7 @@ mod tests {
     #[test]
     fn text_is_decoded_in_every_encoding() {
         // Otherwise a file that Windows saved as "Unicode" would be ignored line by line.
-        let marked = format!("{MARK}{TEXT}");
+        let marked = format!("\u{feff}{TEXT}");
         for text in [TEXT, &marked] {
             assert_eq!(decode_text(text.as_bytes()).as_deref(), Ok(TEXT));
             for order in [u16::to_le_bytes, u16::to_be_bytes] {

@@ -9,22 +9,12 @@ pub(super) fn to_utf_8(body: &[u8]) -> Result<Cow<'_, [u8]>, Refusal> {
     let (text, name) = match body {
         [0, 0, ..] => (utf_32(body, u32::from_be_bytes), "UTF-32"),
         [0xff, 0xfe, 0, 0, ..] | [_, 0, 0, 0, ..] => (utf_32(body, u32::from_le_bytes), "UTF-32"),
-        [0xfe, 0xff, ..] | [0, _, ..] => (utf_16(body, u16::from_be_bytes), "UTF-16"),
-        [0xff, 0xfe, ..] | [_, 0, ..] => (utf_16(body, u16::from_le_bytes), "UTF-16"),
+        _ if let Some(text) = types::utf_16::decode(body) => (text.ok(), "UTF-16"),
         [0xef, 0xbb, 0xbf, rest @ ..] | rest => return Ok(rest.into()),
     };
     let text =
         text.ok_or_else(|| Code::BadRequest.because(format!("Invalid body: it is not valid {name}")))?;
     Ok(text.trim_start_matches('\u{feff}').as_bytes().to_vec().into())
-}
-
-fn utf_16(body: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {
-    let (pairs, []) = body.as_chunks() else {
-        return None;
-    };
-    char::decode_utf16(pairs.iter().copied().map(unit))
-        .collect::<Result<_, _>>()
-        .ok()
 }
 
 fn utf_32(body: &[u8], unit: fn([u8; 4]) -> u32) -> Option<String> {

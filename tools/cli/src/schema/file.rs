@@ -30,21 +30,15 @@ pub fn read(path: &Path) -> Result<String, CliError> {
     text.map_err(|why| CliError::Usage(format!("{}: {why}", path.display())))
 }
 
-/// Reads UTF-8 and UTF-16. A schema begins with an ASCII character, so a zero beside it shows UTF-16 without a byte order mark.
+/// Reads UTF-8 and UTF-16.
 fn decode(bytes: &[u8]) -> Result<String, String> {
-    let utf_16 = |unit: fn([u8; 2]) -> u16| {
-        let units = Vec::from_iter(bytes.as_chunks().0.iter().copied().map(unit));
-        let text = String::from_utf16(&units)
-            .ok()
-            .filter(|_| units.len() * 2 == bytes.len());
-        text.ok_or_else(|| "the text is not valid UTF-16; save it as UTF-8".to_owned())
-    };
     let text = match bytes {
         [0xff, 0xfe, 0, 0, ..] | [0, 0, ..] => {
             return Err("the file is neither UTF-8 nor UTF-16 text".to_owned());
         }
-        [0xff, 0xfe, ..] | [_, 0, ..] => utf_16(u16::from_le_bytes)?,
-        [0xfe, 0xff, ..] | [0, ..] => utf_16(u16::from_be_bytes)?,
+        _ if let Some(text) = types::utf_16::decode(bytes) => {
+            text.map_err(|_| "the text is not valid UTF-16; save it as UTF-8")?
+        }
         _ => String::from_utf8(bytes.to_vec()).map_err(|error| {
             let before = &bytes[..error.utf8_error().valid_up_to()];
             let line = 1 + memchr::memchr_iter(b'\n', before).count();
