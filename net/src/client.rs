@@ -11,7 +11,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use kafka_protocol::messages::{ApiKey, ProduceResponse};
+use kafka_protocol::messages::ProduceResponse;
 use kafka_protocol::protocol::{Decodable, HeaderVersion, Message, Request, StrBytes};
 use reactor::{Instant, SendChunk};
 
@@ -217,14 +217,10 @@ impl Client {
         &self.versions
     }
 
-    /// The highest version of an API that both sides speak. Offsets of groups are addressed by the names of their topics, which later
-    /// versions replace by ids.
+    /// The highest version of an API that both sides speak.
     pub fn version_of<R: Request>(&self) -> Result<i16, ClientError> {
-        let max = match ApiKey::try_from(R::KEY) {
-            Ok(ApiKey::OffsetCommit | ApiKey::OffsetFetch) => 9,
-            Ok(ApiKey::TxnOffsetCommit) => 5,
-            _ => R::VERSIONS.max,
-        };
+        let sent_max = wire::shape::api(R::KEY).map_or(i16::MAX, |api| api.sent_version_max);
+        let max = R::VERSIONS.max.min(sent_max);
         self.common_version(R::KEY, R::VERSIONS.min, max)
     }
 

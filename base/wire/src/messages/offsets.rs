@@ -7,10 +7,11 @@ use super::row::apis;
 use crate::shape::{Field, Kind};
 use crate::{Plain, Reader, Value, WireError, Writer};
 
+// Our clients address offsets by the names of their topics, which the newest versions replace by ids.
 apis! {
-    28, 0..=6, flexible 3: declared TxnOffsetCommitRequest => declared TxnOffsetCommitResponse;
-    8, 2..=10, flexible 8: declared OffsetCommitRequest => declared OffsetCommitResponse;
-    9, 1..=10, flexible 6: declared OffsetFetchRequest => declared OffsetFetchResponse;
+    28, 0..=6, flexible 3, sent 5: declared TxnOffsetCommitRequest => declared TxnOffsetCommitResponse;
+    8, 2..=10, flexible 8, sent 9: declared OffsetCommitRequest => declared OffsetCommitResponse;
+    9, 1..=10, flexible 6, sent 9: declared OffsetFetchRequest => declared OffsetFetchResponse;
     47, 0..=0: declared OffsetDeleteRequest => declared OffsetDeleteResponse;
 }
 

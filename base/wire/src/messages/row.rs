@@ -5,10 +5,11 @@ use kafka_protocol::protocol::VersionRange;
 
 use crate::{Encoding, Reader, WireError, Writer};
 
-/// A list of APIs. `flexible` names the first flexible version; `unthrottled` marks a response without a throttle time.
+/// A list of APIs. `flexible` names the first flexible version, and `sent` the highest version that our clients send, if that is not the
+/// newest. `unthrottled` marks a response without a throttle time.
 macro_rules! apis {
     ($(
-        $key:literal, $min:literal..=$max:literal $(, flexible $flexible:literal)?:
+        $key:literal, $min:literal..=$max:literal $(, flexible $flexible:literal)? $(, sent $sent:literal)?:
         $origin:ident $request:ident $({$($fields:tt)*})?
         => $response_origin:ident $response:ident $(, $unthrottled:ident)?;
     )*) => {
@@ -17,6 +18,7 @@ macro_rules! apis {
             name: super::row::api_name(stringify!($request)),
             version_min: $min,
             version_max: $max,
+            sent_version_max: crate::first!($({$sent})? {$max}),
             flexible_since: crate::first!($({$flexible})? {i16::MAX}),
             fields: crate::first!(
                 $({super::row::kind!({$($fields)*})})? {<$request as crate::Value>::KIND}

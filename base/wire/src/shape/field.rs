@@ -10,6 +10,8 @@ pub struct Api {
     pub name: &'static str,
     pub version_min: i16,
     pub version_max: i16,
+    /// The highest version that our clients send.
+    pub sent_version_max: i16,
     /// The first version with compact encodings and tagged fields.
     pub flexible_since: i16,
     pub fields: &'static [Field],
