@@ -2,7 +2,7 @@
 name: ringlog
 
 x-broker: &broker
-  image: ${RINGLOG_IMAGE:-localhost/ringlog:0.6.0}
+  image: ${RINGLOG_IMAGE:-localhost/ringlog:0.7.0}
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
