@@ -9,8 +9,11 @@ pub(super) fn to_utf_8(body: &[u8]) -> Result<Cow<'_, [u8]>, Refusal> {
     let (text, name) = match body {
         [0, 0, ..] => (utf_32(body, u32::from_be_bytes), "UTF-32"),
         [0xff, 0xfe, 0, 0, ..] | [_, 0, 0, 0, ..] => (utf_32(body, u32::from_le_bytes), "UTF-32"),
-        _ if let Some(text) = types::utf_16::decode(body) => (text.ok(), "UTF-16"),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => return Ok(rest.into()),
+        [0xef, 0xbb, 0xbf, rest @ ..] => return Ok(rest.into()),
+        _ => match types::utf_16::decode(body) {
+            Some(text) => (text.ok(), "UTF-16"),
+            None => return Ok(body.into()),
+        },
     };
     let text =
         text.ok_or_else(|| Code::BadRequest.because(format!("Invalid body: it is not valid {name}")))?;

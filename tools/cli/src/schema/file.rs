@@ -32,14 +32,12 @@ pub fn read(path: &Path) -> Result<String, CliError> {
 
 /// Reads UTF-8 and UTF-16.
 fn decode(bytes: &[u8]) -> Result<String, String> {
-    let text = match bytes {
-        [0xff, 0xfe, 0, 0, ..] | [0, 0, ..] => {
-            return Err("the file is neither UTF-8 nor UTF-16 text".to_owned());
-        }
-        _ if let Some(text) = types::utf_16::decode(bytes) => {
-            text.map_err(|_| "the text is not valid UTF-16; save it as UTF-8")?
-        }
-        _ => String::from_utf8(bytes.to_vec()).map_err(|error| {
+    if matches!(bytes, [0xff, 0xfe, 0, 0, ..] | [0, 0, ..]) {
+        return Err("the file is neither UTF-8 nor UTF-16 text".to_owned());
+    }
+    let text = match types::utf_16::decode(bytes) {
+        Some(text) => text.map_err(|_| "the text is not valid UTF-16; save it as UTF-8")?,
+        None => String::from_utf8(bytes.to_vec()).map_err(|error| {
             let before = &bytes[..error.utf8_error().valid_up_to()];
             let line = 1 + memchr::memchr_iter(b'\n', before).count();
             format!("line {line} is not UTF-8; save the file as UTF-8")
