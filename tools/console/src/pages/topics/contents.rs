@@ -206,6 +206,6 @@ mod tests {
         );
         assert_eq!(text(&count(&[Some(0)], Some("why"))), "0");
         assert!(text(&count(&[Some(7), None], None)).starts_with("7 (in 1 of 2 partitions"));
-        assert_eq!(text(&count(&[None], None)), text(&html::none()));
+        assert_eq!(count(&[None], None).into_string(), html::none().into_string());
     }
 }
