@@ -9,6 +9,8 @@ use crate::shell::{self, Done};
 
 /// The newest Python for which confluent-kafka 1.9 has a wheel. `ruff.toml` lists the programs that must run on it.
 const OLD_PYTHON: &str = "python=3.10";
+/// Part of pip's error if a release has no wheel for its Python.
+const NO_WHEEL: &str = "No matching distribution found";
 
 /// Creates the virtual environment `.cache/NAME` from the `requirements.txt` of these folders.
 pub fn virtual_environment(name: &str, folders: &[&str]) -> Done {
@@ -16,45 +18,48 @@ pub fn virtual_environment(name: &str, folders: &[&str]) -> Done {
     let requirements: Vec<PathBuf> = folders.iter().map(file_in).collect();
     let home = shell::cache().join(name);
     once(name, &requirements, &home.join("bin/python"), || {
-        install_wheels(&home, &[], &requirements)
+        // A build of this one from source would use the librdkafka of the system.
+        with_system_python(&home, &["--only-binary=confluent-kafka"], &requirements)
     })
 }
 
 /// Like [`virtual_environment`], but a release without a wheel for the system's Python gets an older Python.
 pub fn old_client(folder: &str, packages: &[&str], requirements: &[PathBuf]) -> Done {
     let home = shell::cache().join(folder);
+    let arguments = [&["--only-binary=:all:"], packages].concat();
+    let install = || match with_system_python(&home, &arguments, requirements) {
+        Err(why) if why.contains(NO_WHEEL) => {
+            fs::remove_dir_all(&home).map_err(|why| format!("{}: {why}", home.display()))?;
+            servers::conda_forge(folder, &[OLD_PYTHON, "pip"])?;
+            pip(&home, &arguments, requirements)
+        }
+        done => done,
+    };
     once(
         &folder.replace('/', "-"),
         requirements,
         &home.join("bin/python"),
-        || {
-            install_wheels(&home, packages, requirements).or_else(|_no_wheel| {
-                fs::remove_dir_all(&home).map_err(|why| format!("{}: {why}", home.display()))?;
-                servers::conda_forge(folder, &[OLD_PYTHON, "pip"])?;
-                pip(&home, packages, requirements)
-            })
-        },
+        install,
     )
 }
 
-fn install_wheels(home: &Path, packages: &[&str], requirements: &[PathBuf]) -> Done {
+fn with_system_python(home: &Path, arguments: &[&str], requirements: &[PathBuf]) -> Done {
     shell::run(
         shell::program("python3")
             .args(["-m", "venv", "--clear"])
             .arg(home),
     )?;
-    pip(home, packages, requirements)
+    pip(home, arguments, requirements)
 }
 
-fn pip(home: &Path, packages: &[&str], requirements: &[PathBuf]) -> Done {
+fn pip(home: &Path, arguments: &[&str], requirements: &[PathBuf]) -> Done {
     let mut pip = shell::program(home.join("bin/python"));
     pip.args(["-m", "pip", "install", "--quiet", "--no-compile"]);
-    // A build from source would use the librdkafka of the system.
-    pip.args(["--disable-pip-version-check", "--only-binary=confluent-kafka"]);
+    pip.arg("--disable-pip-version-check");
     for file in requirements {
         pip.arg("-r").arg(file);
     }
-    shell::output(pip.args(packages)).map(drop)
+    shell::output(pip.args(arguments)).map(drop)
 }
 
 /// Installs the dependencies of a folder's package.json into `.cache/NAME`.
