@@ -50,22 +50,23 @@ pub fn tested_broker(build: Broker) -> Done<PathBuf> {
 const INLINE_CRC: &str = "--config=target.aarch64-unknown-linux-gnu.rustflags=['-Ctarget-feature=+crc']";
 const RELEASE: [&str; 5] = ["build", "--release", "--quiet", "--bin=ringlog", INLINE_CRC];
 
+/// The soak sets this variable when it takes its toolchain for ARM64 from conda-forge, which has only an older Rust.
+pub const IGNORE_RUST_VERSION: &str = "RINGLOG_TEST_IGNORE_RUST_VERSION";
+
 /// Builds the broker of packages for another architecture.
 pub fn cross_broker(triple: &str, linker: &str) -> Done<PathBuf> {
     shell::step(&format!("building the release broker for {triple}"));
     // In .cargo/config.toml, Debian's name of the linker would break native builds on other distributions.
     let variable = format!("CARGO_TARGET_{}_LINKER", triple.to_uppercase().replace('-', "_"));
     let mut cargo = shell::cargo();
-    cargo.env(
+    cargo.args(RELEASE).args(["--target", triple]).env(
         &variable,
         std::env::var_os(&variable).unwrap_or_else(|| linker.into()),
     );
-    // The soak's toolchain from conda-forge is older than the one that has built this program.
-    shell::run(
-        cargo
-            .args(RELEASE)
-            .args(["--ignore-rust-version", "--target", triple]),
-    )?;
+    if std::env::var_os(IGNORE_RUST_VERSION).is_some() {
+        cargo.arg("--ignore-rust-version");
+    }
+    shell::run(&mut cargo)?;
     Ok(broker_in(&format!("{triple}/release")))
 }
 

@@ -43,6 +43,7 @@ fn package() -> Done {
         install::require(&["rust-arm64"])?;
         let programs = shell::cache().join("rust-arm64/bin");
         package
+            .env(build::IGNORE_RUST_VERSION, "1")
             .env("CARGO", programs.join("cargo"))
             .env("RUSTC", programs.join("rustc"));
     }
