@@ -159,6 +159,8 @@ types::planted_bugs! {
         LostAbortNotRebuilt,
         /// A commit marker in a range that no replica can read is not rebuilt.
         LostCommitNotRebuilt,
+        /// A range that recovery has skipped becomes readable, and the producers do not learn of its batches.
+        SkippedRangeNotReplayed,
     }
 
     /// The scenario `faults` of clusters finds these.
@@ -359,6 +361,12 @@ types::planted_bugs! {
     OF_CONTROLLER_COPY {
         /// A process campaigns although the registered process of its broker answers.
         CopyReplacesController,
+    }
+
+    /// The scenario `voter-copy` of clusters is a schedule for these.
+    OF_VOTER_COPY {
+        /// A process that has won the quorum's election decides itself whether the registered process of its broker has ended.
+        CopyJudgesItself,
     }
 
     /// The scenario `outdated-copy` of clusters is a schedule for these.

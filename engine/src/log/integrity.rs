@@ -34,8 +34,6 @@ pub(crate) struct Integrity {
     pub(crate) flag_files: FlagFiles,
     /// A repair needs the log, so the scrubber gives way.
     is_scrub_paused: bool,
-    /// Recovery has read the producers and the aborted transactions around a bad range. They may lack what that range had.
-    has_skipped_damage: bool,
     /// An offset at which a read has failed. Its segment is verified next.
     suspect: Option<Offset>,
     /// The first batch whose leader epoch differs from the log's epochs.
@@ -45,12 +43,11 @@ pub(crate) struct Integrity {
 }
 
 impl Integrity {
-    pub(super) fn new(flag_files: FlagFiles, has_skipped_damage: bool) -> Integrity {
+    pub(super) fn new(flag_files: FlagFiles) -> Integrity {
         Integrity {
             is_replicated: false,
             flag_files,
             is_scrub_paused: false,
-            has_skipped_damage,
             suspect: None,
             false_epoch: None,
             active_checked: Timestamp::NONE,
@@ -69,11 +66,6 @@ impl Integrity {
 
     pub(crate) fn is_scrub_paused(&self) -> bool {
         self.is_scrub_paused
-    }
-
-    /// Whether the producers and the transactions stay right if a bad range gets its batches back.
-    pub(crate) fn allows_patch(&self) -> bool {
-        !self.has_skipped_damage
     }
 
     pub(crate) fn suspect(&self) -> Option<Offset> {

@@ -109,7 +109,7 @@ impl Identity {
             flush,
             journal: self.journal,
             health: Health::default(),
-            integrity: Integrity::new(loaded.flag_files, loaded.has_skipped_damage),
+            integrity: Integrity::new(loaded.flag_files),
             compaction: CompactionProgress::at(self.cleaned_to.filter(|cleaned| *cleaned <= end_offset)),
             tier,
         };

@@ -4,6 +4,7 @@
 
 mod index_repair;
 pub mod producer_snapshot;
+mod replay;
 mod scan;
 mod snapshots;
 mod states;
@@ -13,6 +14,7 @@ mod transaction_indexes;
 pub use states::{ProducerBatch, ProducerEntry, ProducerError, ProducerStates};
 
 pub(crate) use producer_snapshot::SnapshotError;
+pub(crate) use replay::Replay;
 pub(crate) use scan::{ProducerScan, read_snapshot};
 pub(crate) use snapshots::Snapshots;
 pub(crate) use states::Verdict;

@@ -106,26 +106,27 @@ impl ProducerScan {
                 return Ok(None);
             }
         }
-        for batch in unwritten.iter().filter_map(|bytes| Batch::only(bytes).ok()) {
-            let marker = batch.attributes().is_control().then(|| content(&batch));
-            aborted.extend(self.note(batch.header(), marker, &mut states));
-        }
+        aborted.extend(
+            unwritten
+                .iter()
+                .filter_map(|batch| self.note_unwritten(batch, &mut states)),
+        );
         Ok(Some(aborted))
     }
 
-    /// Replays every batch between the end of `states` and the end of the log.
+    /// Replays every batch between the end of `states` and the end of the log. Returns the segments in which damage has hidden some.
     pub(crate) fn replay(
         &self,
         end_offset: Offset,
         states: &mut ProducerStates,
         transactions: &mut TransactionIndexes,
-    ) -> Result<(), ScanError> {
-        let from = states.end_offset();
+    ) -> Result<Vec<Offset>, ScanError> {
+        let (from, mut skipped) = (states.end_offset(), Vec::new());
         for segment in self.segments_from(from) {
             let base_offset = segment.base_offset;
             let mut aborted = Vec::new();
-            if from < end_offset {
-                self.replay_segment(segment, from, states, &mut aborted)?;
+            if from < end_offset && !self.replay_segment(segment, from, states, &mut aborted)? {
+                skipped.push(base_offset);
             }
             // Also removes entries whose markers are no longer in the log.
             let is_there = transactions.contains(base_offset);
@@ -146,11 +147,11 @@ impl ProducerScan {
                 transactions.insert(base_offset);
             }
         }
-        Ok(())
+        Ok(skipped)
     }
 
     /// Returns whether it could read all batches.
-    fn replay_segment(
+    pub(super) fn replay_segment(
         &self,
         segment: &Found,
         from: Offset,
@@ -224,6 +225,17 @@ impl ProducerScan {
             true => Ok((Marker::Of(ControlRecordType::Abort), None)),
             false => Ok((Marker::Unreadable, None)),
         }
+    }
+
+    /// Like [`Self::note`], for a batch in memory.
+    pub(super) fn note_unwritten(
+        &self,
+        bytes: &[u8],
+        states: &mut ProducerStates,
+    ) -> Option<AbortedTransaction> {
+        let batch = Batch::only(bytes).ok()?;
+        let marker = batch.attributes().is_control().then(|| content(&batch));
+        self.note(batch.header(), marker, states)
     }
 
     /// Records a batch. Returns the transaction that it aborts, if any.

@@ -6,7 +6,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::{Range, RangeBounds};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use reactor::{File, OpenMode};
 
@@ -43,6 +43,21 @@ impl TransactionIndexes {
 
     pub(crate) fn retain(&mut self, is_kept: impl Fn(Offset) -> bool) {
         self.0.retain(|base_offset, _| is_kept(*base_offset));
+    }
+
+    /// Makes these the entries of a segment's index, on stable storage.
+    pub(crate) fn replace(
+        &mut self,
+        dir: &Path,
+        base_offset: Offset,
+        entries: &[AbortedTransaction],
+    ) -> io::Result<()> {
+        let stored = read_or_empty(&FileKind::TransactionIndex.path(dir, base_offset))?;
+        if stored != transaction_index::encode(entries) {
+            self.0.insert(base_offset, Summary::default());
+            index_repair::restore(dir, base_offset, Offset::ZERO, entries)?;
+        }
+        Ok(())
     }
 
     /// Writes the entry of an aborted transaction, whose marker is appended next. Returns the path of the index, and whether that is new.

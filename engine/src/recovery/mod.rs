@@ -196,8 +196,6 @@ pub(crate) struct Loaded {
     pub(crate) transactions: TransactionIndexes,
 
     pub(crate) flag_files: FlagFiles,
-    /// The producers and the aborted transactions were read around a bad range, and may lack what that range had.
-    pub(crate) has_skipped_damage: bool,
     pub(crate) report: RecoveryReport,
 }
 
@@ -375,7 +373,6 @@ impl Recovery {
             snapshots,
             transactions: std::mem::take(&mut self.transactions),
             flag_files: self.flag_files.clone(),
-            has_skipped_damage: !self.start.clean && !self.quarantines.is_empty(),
             segments: FoundSegments {
                 closed: std::mem::take(&mut self.segments),
                 active,

@@ -61,10 +61,21 @@ impl Recovery {
                 quarantines: self.quarantines.clone(),
                 now: self.rules.now,
             };
-            scan.replay(end_offset, &mut states, &mut self.transactions)?;
+            for base_offset in scan.replay(end_offset, &mut states, &mut self.transactions)? {
+                self.flag_files.note_skipped(&self.dir, base_offset, true);
+            }
         }
         let find = |base| self.segments.binary_search_by_key(&base, |one| one.base_offset);
         self.transactions.retain(|base| find(base).is_ok());
+        for gone in self
+            .flag_files
+            .skipped()
+            .clone()
+            .into_iter()
+            .filter(|base| find(*base).is_err())
+        {
+            self.flag_files.note_skipped(&self.dir, gone, false);
+        }
         states.advance_to(end_offset);
         states.expire(self.rules.earliest, self.rules.producer_id_expiration_ms);
         Ok((states, snapshots))

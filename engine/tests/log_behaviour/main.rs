@@ -9,6 +9,7 @@ mod recovery;
 mod repair;
 mod retention;
 mod scrub;
+mod skipped;
 mod support;
 mod tier;
 mod timestamps;

@@ -11,7 +11,7 @@ use types::{LeaderEpoch, Offset, Timestamp};
 
 use crate::support::*;
 
-const RULES: ScrubRules = ScrubRules {
+pub const RULES: ScrubRules = ScrubRules {
     interval_ms: 1000,
     bytes_per_second: 0.0,
 };
@@ -63,10 +63,12 @@ fn base_of(name: &str) -> Offset {
 }
 
 /// Gives the patch one batch of the leader at a time.
-async fn patch(log: &Log, leader: &Log) -> PatchProgress {
+pub async fn patch(log: &Log, leader: &Log) -> PatchProgress {
     let mut patch = log.begin_patch().expect("a patch");
     loop {
-        let slice = leader.read(patch.next_offset(), 1, END, true).unwrap();
+        let slice = leader
+            .read(patch.next_offset(), 1, leader.end_offset(), true)
+            .unwrap();
         match log
             .write_patch(&mut patch, Bytes::from(bytes_of(&slice.pieces)))
             .await
@@ -121,6 +123,32 @@ fn a_patch_restores_the_bytes_of_the_leader() {
                 "change {number}"
             );
         }
+    });
+}
+
+/// Breaks in production: records that another replica has supplied stay unreadable, because their range is too long for one patch.
+#[test]
+fn an_incomplete_patch_shortens_the_range() {
+    run(async {
+        let (original, names) = written().await;
+        let (leader, _) = original.open_with(small_config(), CLEAN).await;
+        let (_fixture, log, _) = damaged(&original, &names[1], CLEAN, |bytes| {
+            let second = batch_bytes(bytes);
+            [100, second + 100].into_iter().for_each(|at| bytes[at] ^= 1);
+        })
+        .await;
+        log.scrub(NOW, RULES).await.unwrap();
+        let base = base_of(&names[1]);
+        assert_eq!(log.first_flaw(), Some(Flaw::BadRange(base..base.next().next())));
+        let mut patch = log.begin_patch().unwrap();
+        let first = bytes_of(&leader.read(base, 1, END, true).unwrap().pieces);
+        let progress = log.write_patch(&mut patch, first.into()).await.unwrap();
+        assert_eq!(progress, PatchProgress::Incomplete);
+        log.end_patch(patch).await.unwrap();
+        assert_eq!(
+            log.first_flaw(),
+            Some(Flaw::BadRange(base.next()..base.next().next()))
+        );
     });
 }
 

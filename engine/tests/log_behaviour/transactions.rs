@@ -468,6 +468,10 @@ fn each_planted_bug_fails_its_schedule() {
                 a_copy_of_a_damaged_log_keeps_the_outcome_of_each_transaction,
                 "a transaction has another outcome",
             ),
+            Bug::SkippedRangeNotReplayed => (
+                crate::skipped::a_patch_of_a_skipped_range_restores_the_outcome_of_each_transaction,
+                "a transaction has another outcome",
+            ),
             _ => panic!("{bug:?} has no schedule"),
         };
         assert_fails_with(*bug, schedule, loss);

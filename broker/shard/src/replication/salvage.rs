@@ -21,7 +21,7 @@ use super::refetch::{Answer, Refetch, RefetchError};
 use crate::partition::Partition;
 use crate::shard::Shard;
 
-/// The largest range whose damaged bytes are searched for headers. They are held in memory.
+/// The damaged bytes that one patch searches for headers. They are held in memory, so a longer range takes several patches.
 const SEARCHED_BYTES_MAX: u64 = 16 << 20;
 /// The position of the CRC in the header of a batch.
 const CRC: std::ops::Range<usize> = 17..21;
@@ -85,7 +85,8 @@ struct Source<'a> {
 }
 
 impl Source<'_> {
-    /// Overwrites the range if the replica has all of its batches. Returns whether it has any of its records.
+    /// Overwrites the range if the replica has all of its batches, or else those at its start that the headers identify. Returns
+    /// whether it has any of its records.
     async fn patch(&mut self) -> Result<bool, RefetchError> {
         let (partition, range) = (self.refetch.partition, self.range);
         let (log, range_bytes) = (&partition.log, range.end - range.position);
@@ -93,6 +94,7 @@ impl Source<'_> {
         let (mut size_bytes, mut record_count, mut identified) = (0, 0, Vec::new());
         let mut from = range.first_offset;
         while from < range.next_offset
+            && (identified.len() as u64) < SEARCHED_BYTES_MAX
             && let Some(records) = self.fetch(from).await?
         {
             for batch in Batches::new(&records).map_while(Result::ok) {
@@ -129,6 +131,11 @@ impl Source<'_> {
         } else if size_bytes == range_bytes || (has_all_offsets && log.expects_no_gaps()) {
             log.keep_bad_ranges().await;
             self.refetch.patch(patch).await?;
+        } else if !identified.is_empty() {
+            log.keep_bad_ranges().await;
+            let _busy = self.refetch.await_log().await;
+            log.write_patch(&mut patch, identified.into()).await?;
+            log.end_patch(patch).await?;
         }
         Ok(true)
     }
@@ -162,10 +169,10 @@ fn identifies(header: &[u8; HEADER_BYTES], batch: &Batch<'_>) -> bool {
         || (header[..CRC.start] == intact[..CRC.start] && header[CRC.end..] == intact[CRC.end..])
 }
 
-/// `None` if compaction has left no gaps, so that all replicas have the same batches.
+/// The first bytes of the range. `None` if compaction has left no gaps, so that all replicas have the same batches.
 async fn damaged_bytes(log: &Log, range: BadRange) -> Option<Vec<u8>> {
-    let size_bytes = range.end - range.position;
-    if log.expects_no_gaps() || size_bytes > SEARCHED_BYTES_MAX {
+    let size_bytes = (range.end - range.position).min(SEARCHED_BYTES_MAX);
+    if log.expects_no_gaps() {
         return None;
     }
     let base_offset = log.segment_start(range.first_offset);

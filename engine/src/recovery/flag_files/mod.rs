@@ -6,6 +6,7 @@ pub(crate) mod log_start;
 pub(super) mod purge;
 pub(crate) mod truncations;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::ops::Range;
 use std::path::Path;
@@ -21,6 +22,7 @@ const HAS_GAPS: &str = "ringlog-has-gaps";
 const TORN: &str = "ringlog-torn-tail";
 const SEAMLESS_FROM: &str = "ringlog-seamless-from-";
 const REFETCH: &str = "ringlog-refetch-";
+const SKIPPED: &str = "ringlog-skipped-";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct FlagFiles {
@@ -32,6 +34,8 @@ pub(crate) struct FlagFiles {
     pub(super) truncations: TruncationNotes,
     is_torn: bool,
     refetch: Option<Range<Offset>>,
+    /// The segments whose damage has hidden batches from the producers and the transaction indexes.
+    skipped: BTreeSet<Offset>,
 }
 
 impl FlagFiles {
@@ -47,6 +51,10 @@ impl FlagFiles {
         {
             // A crash may leave two of them. The higher one claims less.
             self.seamless_from = self.seamless_from.max(Some(Offset(from)));
+            return true;
+        }
+        if let Some(base_offset) = name.strip_prefix(SKIPPED).and_then(|base| base.parse().ok()) {
+            self.skipped.insert(Offset(base_offset));
             return true;
         }
         match (name, name.strip_prefix(REFETCH).and_then(parse_offsets)) {
@@ -104,6 +112,20 @@ impl FlagFiles {
             }
         }
         true
+    }
+
+    pub(crate) fn skipped(&self) -> &BTreeSet<Offset> {
+        &self.skipped
+    }
+
+    pub(crate) fn note_skipped(&mut self, dir: &Path, base_offset: Offset, is_skipped: bool) {
+        let has_changed = match is_skipped {
+            true => self.skipped.insert(base_offset),
+            false => self.skipped.remove(&base_offset),
+        };
+        if has_changed {
+            set_flag(dir, &format!("{SKIPPED}{base_offset}"), is_skipped);
+        }
     }
 
     pub(crate) fn take_truncations(&mut self) -> TruncationNotes {

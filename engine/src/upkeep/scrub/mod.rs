@@ -9,7 +9,7 @@
 //! | a batch fails its CRC or does not fit between its neighbours | read it from the disk again; if valid, keep it |
 //! | it fails again | quarantine the bytes up to the next valid batch |
 //! | the disk cannot read the bytes | the same |
-//! | a quarantined range is valid | lift the quarantine |
+//! | a quarantined range is valid | lift the quarantine; if recovery has skipped the range, read it first (see `skipped`) |
 //!
 //! If the second read succeeds, the fault was in memory and not on the disk.
 //!
@@ -24,6 +24,7 @@
 
 pub(super) mod lost_markers;
 pub(super) mod patch;
+mod skipped;
 
 use std::io;
 
@@ -192,11 +193,20 @@ impl Log {
         now: Timestamp,
     ) -> Result<(u64, u64), DiskFault> {
         let base_offset = job.base_offset;
+        let (replay, mut replayed) = (self.replay_closed(&job).await, None);
         let (path, counts, found) = {
             let mut state = self.state_mut();
             state.check_online()?;
             if !note_verified(&mut state, base_offset, segment_id, now) {
                 return Ok((0, 0));
+            }
+            match replay.map(|replay| state.adopt_replay(base_offset, replay?)) {
+                Some(Ok(complete)) => replayed = Some((state.end_offset(), complete)),
+                Some(Err(error)) => {
+                    tracing::warn!(partition = %state.partition, segment = %base_offset, %error, "cannot read the producers again; the quarantine stays");
+                    return Ok((0, 0));
+                }
+                None => {}
             }
             if let Some(offset) = job.false_epoch {
                 state.note_false_epoch(offset);
@@ -212,7 +222,7 @@ impl Log {
             state.note_segment_end(base_offset, job.next_offset == job.end);
             let found = job.quarantine;
             let known = state.segments.replace_quarantine(base_offset, found.clone());
-            if known == found {
+            if known == found && replayed.is_none() {
                 return Ok((0, 0));
             }
             log_changes(&state.partition, base_offset, &known, &found, job.first_damage);
@@ -232,11 +242,14 @@ impl Log {
             let name = FileName::new(base_offset, FileKind::Quarantine, Suffix::Live);
             (name.in_dir(&state.dir), counts, found.without_gap())
         };
-        let written = {
+        let written = async {
+            if let Some((end, complete)) = replayed {
+                self.end_replay(base_offset, end, complete).await?;
+            }
             let path = path.clone();
             reactor::background_upkeep(move || save_quarantine(&path, &found)).await
         };
-        if let Err(error) = written {
+        if let Err(error) = written.await {
             // The quarantine is in effect. After a restart, the scrubber finds the range again.
             tracing::warn!(path = %path.display(), %error, "quarantine not written");
         }

@@ -24,8 +24,6 @@ pub struct Patch {
     range: BadRange,
     /// The range reaches the end of the file, which may have lost bytes. So the batches may need more or fewer.
     is_open_ended: bool,
-    /// The log may lack the transactions of the range, so their records could pass for committed ones.
-    rejects_transactions: bool,
     position: u64,
     next_offset: Offset,
 }
@@ -66,7 +64,6 @@ impl Patch {
             let fits = batch.base_offset() >= self.next_offset
                 && batch.next_offset() <= range.next_offset
                 && (end <= range.end || may_grow)
-                && !(self.rejects_transactions && batch.attributes().is_transactional())
                 && epoch.is_none_or(|epoch| epoch == batch.leader_epoch());
             if !fits {
                 return PatchProgress::Mismatch;
@@ -109,10 +106,9 @@ impl Log {
         let start = self.local_start_offset();
         let range = self.state().segments.first_bad_range(start)?;
         self.begin_patch_of(range)
-            .filter(|patch| !patch.rejects_transactions)
     }
 
-    /// The patch for one of [`Log::bad_ranges`], as a last resort: the producers may not learn of its batches.
+    /// The patch for one of [`Log::bad_ranges`].
     pub fn begin_patch_of(&self, range: BadRange) -> Option<Patch> {
         let state = self.state();
         let mut quarantines = state.segments.quarantines().iter();
@@ -126,7 +122,6 @@ impl Log {
             segment_id: segment.id,
             range,
             is_open_ended: range.end == segment.size_bytes && !state.config.cleanup_policy.compact,
-            rejects_transactions: !state.integrity.allows_patch(),
             position: range.position,
             next_offset: range.first_offset,
         })
@@ -174,6 +169,13 @@ impl Log {
             self.scrub_segment(base_offset, State::now()).await?;
         }
         Ok(progress)
+    }
+
+    /// Ends an incomplete patch. Its batches become readable, and the bad range begins behind them.
+    pub async fn end_patch(&self, patch: Patch) -> Result<(), DiskFault> {
+        self.scrub_segment(patch.base_offset, State::now())
+            .await
+            .map(drop)
     }
 }
 

@@ -1,0 +1,102 @@
+//! Recovery has skipped a bad range with transactional batches, and a patch brings them back.
+
+use std::fs;
+
+use engine::batch::{Batches, ControlRecordType};
+use engine::log::Log;
+use engine::recovery::OpenState;
+use engine::upkeep::PatchProgress;
+use types::Offset;
+
+use crate::repair::{RULES, patch};
+use crate::support::*;
+use crate::transactions::{Writer, all_aborted, committed};
+
+/// Opens the log as after a clean stop at `clean_end`, or else as after a crash.
+async fn open(fixture: &Fixture, clean_end: Option<Offset>) -> Log {
+    let start = OpenState {
+        clean: clean_end.is_some(),
+        recovery_point: clean_end,
+        ..OpenState::default()
+    };
+    let (log, _) = fixture.open_with(small_config(), start).await;
+    log.set_high_watermark(log.end_offset());
+    log
+}
+
+/// Two producers commit and abort in turns. A third one has one transaction that spans all segments.
+async fn write(log: &Log) {
+    let [mut one, mut other, mut long] = [1, 2, 3].map(Writer::new);
+    long.write(log, &[("long", Some("value"))]).await;
+    for round in 0..16 {
+        let kinds = [ControlRecordType::Abort, ControlRecordType::Commit];
+        one.write(log, &[("one", Some("value"))]).await;
+        other.write(log, &[("other", Some("value"))]).await;
+        one.end(log, kinds[round % 2]).await;
+        other.end(log, kinds[round / 2 % 2]).await;
+    }
+    long.end(log, ControlRecordType::Abort).await;
+}
+
+/// Breaks in production: after a repair, consumers with `read_committed` get aborted records, or miss committed ones.
+#[test]
+pub fn a_patch_of_a_skipped_range_restores_the_outcome_of_each_transaction() {
+    run(async {
+        let original = Fixture::new();
+        let log = original.open(small_config()).await;
+        write(&log).await;
+        let end = log.end_offset();
+        assert!(log.segment_count() > 2);
+        log.close().await.unwrap();
+        let intact = original.copy();
+        let leader = open(&intact, Some(end)).await;
+        let later = async |log: &Log| {
+            let mut writer = Writer::new(4);
+            writer.write(log, &[("later", Some("value"))]).await;
+            writer.end(log, ControlRecordType::Abort).await;
+        };
+        later(&leader).await;
+        let outcomes = |log: &Log| (log.last_stable_offset(), all_aborted(log), committed(log));
+
+        let name = format!("{:020}.log", 0);
+        let segment = fs::read(original.path(&name)).unwrap();
+        let mut batch_end = 0;
+        for (number, batch) in Batches::new(&segment).enumerate().take(9) {
+            batch_end += batch.unwrap().size_bytes();
+            let (fixture, mut bytes) = (original.copy(), segment.clone());
+            bytes[batch_end - 2] ^= 1;
+            fs::write(fixture.path(&name), bytes).unwrap();
+            let log = open(&fixture, Some(end)).await;
+            assert_eq!(log.scrub(NOW, RULES).await.unwrap().ranges_found, 1);
+            log.close().await.unwrap();
+            for snapshot in fixture.names().iter().filter(|name| name.ends_with(".snapshot")) {
+                fs::remove_file(fixture.path(snapshot)).unwrap();
+            }
+            // A clean restart stores the wrong state, and must not make the log forget that.
+            open(&fixture, None).await.close().await.unwrap();
+            let log = open(&fixture, Some(end)).await;
+            later(&log).await;
+            assert_eq!(patch(&log, &leader).await, PatchProgress::Complete);
+            assert_eq!(log.first_flaw(), None);
+            let check = |log: &Log, when| {
+                assert!(
+                    outcomes(log) == outcomes(&leader),
+                    "a transaction has another outcome {when}: batch {number}"
+                );
+            };
+            check(&log, "after the patch");
+            assert!(!fixture.names().iter().any(|name| name.contains("skipped")));
+
+            let (crashed, new_end) = (fixture.copy(), log.end_offset());
+            let start = OpenState {
+                recovery_point: Some(new_end),
+                ..OpenState::default()
+            };
+            let (recovered, _) = crashed.open_with(small_config(), start).await;
+            recovered.set_high_watermark(new_end);
+            check(&recovered, "after a crash");
+            log.close().await.unwrap();
+            check(&open(&fixture, Some(new_end)).await, "after a restart");
+        }
+    });
+}
