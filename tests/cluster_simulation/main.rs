@@ -72,7 +72,7 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 58] = [
+static SCENARIOS: [Entry; 59] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<follower_stream::FollowerStream>(),
@@ -94,6 +94,7 @@ static SCENARIOS: [Entry; 58] = [
     Entry::of::<identity::BlindLeader>(),
     Entry::of::<identity::BlindBroker>(),
     Entry::of::<identity::ControllerCopy>(),
+    Entry::of::<identity::VoterCopy>(),
     Entry::of::<identity::OutdatedCopy>(),
     Entry::of::<identity::WrongAddress>(),
     Entry::of::<identity::LateWitness>(),

@@ -20,7 +20,8 @@ use crate::faults::Faults;
 use crate::groups::Groups;
 use crate::harm::LeaderChanges;
 use crate::identity::{
-    BlindBroker, BlindLeader, ControllerCopy, LateWitness, OutdatedCopy, SecondProcess, WrongAddress,
+    BlindBroker, BlindLeader, ControllerCopy, LateWitness, OutdatedCopy, SecondProcess, VoterCopy,
+    WrongAddress,
 };
 use crate::late_fetch::LateFetch;
 use crate::liveness::Liveness;
@@ -178,7 +179,7 @@ fn long_schedule<S: Scenario>(bugs: &[broker::Bug]) -> Hunt {
     hunt
 }
 
-fn schedules() -> [Hunt; 16] {
+fn schedules() -> [Hunt; 17] {
     [
         Hunt::of::<LateFetch>(&[broker::Bug::OF_LATE_FETCH], &[]),
         Hunt::of::<Predecessor>(&[broker::Bug::OF_PREDECESSOR], &[]),
@@ -190,6 +191,7 @@ fn schedules() -> [Hunt; 16] {
         Hunt::of::<BlindLeader>(&[broker::Bug::OF_BLIND_LEADER], &[]),
         Hunt::of::<BlindBroker>(&[broker::Bug::OF_BLIND_BROKER], &[]),
         Hunt::of::<ControllerCopy>(&[broker::Bug::OF_CONTROLLER_COPY], &[]),
+        Hunt::of::<VoterCopy>(&[broker::Bug::OF_VOTER_COPY], &[]),
         Hunt::of::<OutdatedCopy>(&[broker::Bug::OF_OUTDATED_COPY], &[]),
         Hunt::of::<WrongAddress>(&[broker::Bug::OF_WRONG_ADDRESS], &[]),
         Hunt::of::<LateWitness>(&[broker::Bug::OF_LATE_WITNESS], &[]),

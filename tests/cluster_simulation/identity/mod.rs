@@ -12,5 +12,5 @@ pub use blind_leader::{BlindBroker, BlindLeader};
 pub use late_witness::LateWitness;
 pub use outdated_copy::OutdatedCopy;
 pub use restored_voters::RestoredVoters;
-pub use second_process::{ControllerCopy, SecondProcess};
+pub use second_process::{ControllerCopy, SecondProcess, VoterCopy};
 pub use wrong_address::WrongAddress;

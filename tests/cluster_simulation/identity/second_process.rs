@@ -1,15 +1,16 @@
 //! One process owns a broker's id.
 
 use std::mem::swap;
+use std::time::Duration;
 
 use reactor::disk;
 use reactor::sim::seeds::Violation;
 
-use super::steps::{A_WHILE, VICTIM, back_up, check_records, kill, restart_victim, restore};
+use super::steps::{A_WHILE, VICTIM, back_up, check_records, kill, restart_victim};
 use crate::cluster::{Broker, Cluster, LOG_DIRS};
 use crate::damage::Backup;
 use crate::invariants::ONE_PROCESS;
-use crate::plan::Plan;
+use crate::plan::{Plan, StoreKind};
 use crate::scenario::Scenario;
 use crate::steps;
 
@@ -126,12 +127,57 @@ impl Scenario for ControllerCopy {
     }
 }
 
+/// A second machine has a copy of a voter's directory, and the voter's name leads to it. Then the controller dies.
+pub struct VoterCopy;
+
+impl Scenario for VoterCopy {
+    const SEEDS: u64 = 6;
+    const NAME: &'static str = "voter-copy";
+
+    fn plan(_: u64) -> Plan {
+        Plan {
+            store: StoreKind::Quorum,
+            ..Plan::quiet(3, 1)
+        }
+    }
+
+    fn live(_: u64, cluster: &mut Cluster) -> Result<(), Violation> {
+        steps::make_topic(cluster)?;
+        restart_victim(cluster)?;
+        steps::check_writes(cluster)?;
+        let controller = steps::find_controller(cluster)?;
+        let backup = Backup::with_metadata(&cluster.world.disk(cluster.brokers[VICTIM].host));
+
+        let mut original = switch_to_copy(cluster, &backup);
+        cluster.brokers[VICTIM].advertised_host = original.advertised_host.clone();
+        cluster
+            .world
+            .move_name(original.host, cluster.brokers[VICTIM].host);
+        cluster.start(VICTIM);
+        steps::step(cluster, Duration::from_millis(500))?;
+        assert!(cluster.is_running(VICTIM), "the copy has not started");
+        kill(cluster, controller);
+        steps::step(cluster, Duration::from_millis(900))?;
+        cluster.start(controller);
+        steps::step(cluster, A_WHILE)?;
+        expect_running(
+            cluster,
+            &original,
+            [false, true],
+            "a copy of a voter has campaigned",
+        )?;
+        cluster.world.move_name(original.host, original.host);
+        swap(&mut cluster.brokers[VICTIM], &mut original);
+        check_records(cluster)
+    }
+}
+
 /// Makes a new machine with the backup the victim's machine. Returns the original, which keeps running.
 fn switch_to_copy(cluster: &mut Cluster, backup: &Backup) -> Broker {
     let mut other = Broker::new(&cluster.world, COPY.to_owned(), cluster.plan.shards);
     swap(&mut cluster.brokers[VICTIM], &mut other);
     cluster.change_files(VICTIM, || disk::create_dir_all(LOG_DIRS[0].as_ref()));
-    restore(cluster, backup);
+    backup.replace_directory(cluster, VICTIM);
     other
 }
 

@@ -59,6 +59,7 @@ const ROUND: &[(&str, u64)] = &[
     ("blind-leader", 3),
     ("blind-broker", 3),
     ("controller-copy", 3),
+    ("voter-copy", 6),
     ("outdated-copy", 3),
     ("restored-voters", 2),
     ("wrong-address", 3),

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::clock::{BrokerClocks, Clock};
+use engine::planted::{self, Bug};
 use reactor::Instant;
 use reactor::sync::Notify;
 use types::{Offset, Timestamp};
@@ -122,10 +123,12 @@ impl BrokerWatch {
     }
 
     /// Whether the broker's process has just sent a heartbeat, or has had no time to react to this controller. A process sends none to a
-    /// controller with its own id. In a shared store it deposes that controller instead.
+    /// controller with its own id. In a shared store it deposes that controller instead, and in a quorum this one resigns.
     pub(super) fn is_heard(&self, broker: BrokerId) -> bool {
-        let heard = self.heartbeat_times.borrow().last_heard(broker);
-        (broker != self.state.me.id || !self.state.log().is_local())
+        let (heard, log) = (self.heartbeat_times.borrow().last_heard(broker), self.state.log());
+        let has_rivals =
+            || !log.is_local() || (log.voters().len() > 1 && !planted::is(Bug::CopyJudgesItself));
+        (broker != self.state.me.id || has_rivals())
             && heard.is_some_and(|at| reactor::now().saturating_since(at) < self.silent_max)
     }
 
@@ -197,9 +200,9 @@ impl BrokerWatch {
         }
     }
 
-    /// Resigns when this node's disk stalls, or when the brokers reach only other voters. A controller waits for its own metadata log
-    /// and shards, so with a stalled disk it could not hand its partitions over. That wait also stops the runner, which is why this is
-    /// a task of its own.
+    /// Resigns when this node's disk stalls, when the brokers reach only other voters, or when this process may be a copy. A controller
+    /// waits for its own metadata log and shards, so with a stalled disk it could not hand its partitions over. That wait also stops the
+    /// runner, which is why this is a task of its own.
     pub(super) async fn resign_if_unfit(self: Rc<Self>, session: Arc<Session>) {
         loop {
             while self.state.leading().is_none() {
@@ -230,8 +233,31 @@ impl BrokerWatch {
                     "brokers reach another controller, but not this one; resigning. Check the firewall and the address of its listener"
                 );
                 log.resign_for(epoch, successor);
+            } else if let MetaLog::Quorum(log) = self.state.log()
+                && let Some(successor) = self.successor_if_unproven()
+            {
+                tracing::info!(
+                    epoch = epoch.0,
+                    successor = successor.0,
+                    "resigning, so that another voter decides whether this node's last process has ended"
+                );
+                log.resign_for(epoch, successor);
             }
         }
+    }
+
+    /// A voter that has sent a heartbeat since the takeover, while another process is registered with this node's id. That process may
+    /// still run, and only a controller with another id would hear it (invariant 24). Voters that have crashed with this node register
+    /// no earlier than it does, so they cause no election.
+    fn successor_if_unproven(&self) -> Option<BrokerId> {
+        let (image, own) = (self.state.image(), self.state.me.id);
+        let is_taken = image.node(own).is_some_and(|own| !own.fenced) && !self.is_registered(&image);
+        if !(is_taken && self.is_heard(own)) {
+            return None;
+        }
+        let times = self.heartbeat_times.borrow();
+        let mut voters = self.state.log().voters().into_iter();
+        voters.find(|voter| times.last_heard(*voter) > times.last_heard(own))
     }
 
     fn successor_if_isolated(&self) -> Option<BrokerId> {
