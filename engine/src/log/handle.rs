@@ -207,6 +207,7 @@ impl Log {
         let mut state = self.state_mut();
         let offset = state.epochs.start_of(epoch, state.end_offset());
         state.producers.forget_before(id, offset);
+        state.integrity.forgotten_producers = Some((id, offset));
     }
 
     /// Removes producers that have been idle for `producer.id.expiration.ms`.

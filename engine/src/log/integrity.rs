@@ -22,7 +22,7 @@ use crate::format::{FileKind, SCAN_BYTES, Window};
 use crate::planted::{self, Bug};
 use crate::recovery::FlagFiles;
 use crate::segment::{LocalSegment, floor_position};
-use types::{LeaderEpoch, Offset, Timestamp};
+use types::{LeaderEpoch, Offset, ProducerId, Timestamp};
 
 /// A segment that was verified within this time is not verified again for a failed read. So a reader that fails again and again keeps the
 /// disk busy only for a part of the time.
@@ -34,6 +34,8 @@ pub(crate) struct Integrity {
     pub(crate) flag_files: FlagFiles,
     /// A repair needs the log, so the scrubber gives way.
     is_scrub_paused: bool,
+    /// The last arguments of `ProducerStates::forget_before`. A replay would bring those producers back.
+    pub(crate) forgotten_producers: Option<(ProducerId, Offset)>,
     /// An offset at which a read has failed. Its segment is verified next.
     suspect: Option<Offset>,
     /// The first batch whose leader epoch differs from the log's epochs.
@@ -48,6 +50,7 @@ impl Integrity {
             is_replicated: false,
             flag_files,
             is_scrub_paused: false,
+            forgotten_producers: None,
             suspect: None,
             false_epoch: None,
             active_checked: Timestamp::NONE,

@@ -151,7 +151,7 @@ impl ProducerScan {
     }
 
     /// Returns whether it could read all batches.
-    pub(super) fn replay_segment(
+    fn replay_segment(
         &self,
         segment: &Found,
         from: Offset,
@@ -239,7 +239,7 @@ impl ProducerScan {
     }
 
     /// Records a batch. Returns the transaction that it aborts, if any.
-    fn note(
+    pub(super) fn note(
         &self,
         header: &BatchHeader,
         marker: Option<MarkerContent>,

@@ -72,7 +72,7 @@ impl Recovery {
             .skipped()
             .clone()
             .into_iter()
-            .filter(|base| find(*base).is_err())
+            .filter(|base| *base >= end_offset || find(*base).is_err())
         {
             self.flag_files.note_skipped(&self.dir, gone, false);
         }

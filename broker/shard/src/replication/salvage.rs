@@ -6,6 +6,7 @@
 //! A replica that is not in sync may have diverged, so only its batches with the epochs of this log count. It may also have missed a
 //! purge. Its further batches would then bring deleted keys back, so a patch takes only those that the range has had.
 
+use std::collections::VecDeque;
 use std::rc::Rc;
 
 use bytes::Bytes;
@@ -48,7 +49,8 @@ pub(super) async fn run(
     let mut others = state.replicas.clone();
     others.retain(|id| *id != shard.node.id && image.broker(*id).is_some_and(|broker| broker.is_active()));
     log.set_scrub_paused(true);
-    'ranges: for range in ranges {
+    let mut ranges = VecDeque::from(ranges);
+    'ranges: while let Some(range) = ranges.pop_front() {
         let (mut is_held, mut have_all_answered) = (false, true);
         for &replica in &others {
             let mut source = Source {
@@ -64,7 +66,15 @@ pub(super) async fn run(
                     have_all_answered = false;
                 }
             }
-            if !log.bad_ranges().contains(&range) {
+            let remaining = log.bad_ranges();
+            if !remaining.contains(&range) {
+                // The rest after an incomplete patch must not be given up unasked.
+                let within = range.first_offset.next()..range.next_offset;
+                ranges.extend(
+                    remaining
+                        .iter()
+                        .filter(|rest| within.contains(&rest.first_offset)),
+                );
                 continue 'ranges;
             }
         }

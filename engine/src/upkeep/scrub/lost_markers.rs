@@ -30,7 +30,7 @@ use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp}
 
 /// The rebuilt markers of a log, as batches. Replicas with the same damage rebuild the same bytes.
 #[derive(Debug, Default)]
-pub struct LostMarkers(BTreeMap<Offset, Bytes>);
+pub struct LostMarkers(pub(super) BTreeMap<Offset, Bytes>);
 
 impl LostMarkers {
     pub fn within(&self, offsets: Range<Offset>) -> impl Iterator<Item = &Bytes> {

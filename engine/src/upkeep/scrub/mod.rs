@@ -193,20 +193,11 @@ impl Log {
         now: Timestamp,
     ) -> Result<(u64, u64), DiskFault> {
         let base_offset = job.base_offset;
-        let (replay, mut replayed) = (self.replay_closed(&job).await, None);
-        let (path, counts, found) = {
+        let needs_replay = {
             let mut state = self.state_mut();
             state.check_online()?;
             if !note_verified(&mut state, base_offset, segment_id, now) {
                 return Ok((0, 0));
-            }
-            match replay.map(|replay| state.adopt_replay(base_offset, replay?)) {
-                Some(Ok(complete)) => replayed = Some((state.end_offset(), complete)),
-                Some(Err(error)) => {
-                    tracing::warn!(partition = %state.partition, segment = %base_offset, %error, "cannot read the producers again; the quarantine stays");
-                    return Ok((0, 0));
-                }
-                None => {}
             }
             if let Some(offset) = job.false_epoch {
                 state.note_false_epoch(offset);
@@ -220,9 +211,27 @@ impl Log {
                 job.quarantine_gap();
             }
             state.note_segment_end(base_offset, job.next_offset == job.end);
+            state.needs_replay(base_offset, &job.quarantine)
+        };
+        let replay = match needs_replay {
+            true => Some(self.replay_closed(base_offset, &job.quarantine).await),
+            false => None,
+        };
+        let (path, counts, found, adopted) = {
+            let mut state = self.state_mut();
+            state.check_online()?;
+            if !state.segments.has(base_offset, segment_id) {
+                return Ok((0, 0));
+            }
+            let adopted = replay.map(|replay| state.adopt_replay(base_offset, replay?));
+            let Ok(adopted) = adopted.transpose().inspect_err(|error| {
+                tracing::warn!(partition = %state.partition, segment = %base_offset, %error, "cannot read the producers again; the quarantine stays");
+            }) else {
+                return Ok((0, 0));
+            };
             let found = job.quarantine;
             let known = state.segments.replace_quarantine(base_offset, found.clone());
-            if known == found && replayed.is_none() {
+            if known == found && adopted.is_none() {
                 return Ok((0, 0));
             }
             log_changes(&state.partition, base_offset, &known, &found, job.first_damage);
@@ -240,11 +249,11 @@ impl Log {
                 state.compaction.resume(base_offset..=base_offset);
             }
             let name = FileName::new(base_offset, FileKind::Quarantine, Suffix::Live);
-            (name.in_dir(&state.dir), counts, found.without_gap())
+            (name.in_dir(&state.dir), counts, found.without_gap(), adopted)
         };
         let written = async {
-            if let Some((end, complete)) = replayed {
-                self.end_replay(base_offset, end, complete).await?;
+            if let Some(adopted) = adopted {
+                self.end_replay(adopted).await?;
             }
             let path = path.clone();
             reactor::background_upkeep(move || save_quarantine(&path, &found)).await

@@ -6,40 +6,47 @@
 //! The segment keeps its flag file until all derived files are right, so a crash repeats the work.
 
 use std::io;
-use std::ops::Bound::{Excluded, Unbounded};
+use std::ops::Range;
 
-use reactor::disk;
+use reactor::{File, OpenMode, disk};
 
-use crate::format::{FileKind, ScanError};
+use crate::format::{BadRange, FileKind, Quarantine, ScanError};
 use crate::log::{Log, State};
 use crate::planted::{self, Bug};
 use crate::producers::{ProducerScan, Replay};
-use crate::segment::Verification;
+use crate::segment::write_whole;
 use types::Offset;
 
+/// A replay whose files are not on stable storage yet.
+pub(super) struct Adopted {
+    offsets: Range<Offset>,
+    /// The segments whose batches were all readable.
+    complete: Vec<Offset>,
+}
+
 impl Log {
-    /// Replays the closed segments from the verified one on, on a helper thread. `None` if that one has nothing new to read.
-    pub(super) async fn replay_closed(&self, job: &Verification) -> Option<Result<Replay, ScanError>> {
-        let (base_offset, found) = (job.base_offset, &job.quarantine);
-        let truncations = {
+    /// Replays the closed segments from this one on, on a helper thread. `found` is its new quarantine.
+    pub(super) async fn replay_closed(
+        &self,
+        base_offset: Offset,
+        found: &Quarantine,
+    ) -> Result<Replay, ScanError> {
+        let (truncations, segment_end) = {
             let state = self.state();
-            let is_unchanged = state.segments.quarantines().get(&base_offset) == Some(found);
-            let is_skipped = state.integrity.flag_files.skipped().contains(&base_offset);
-            if !is_skipped || is_unchanged || planted::is(Bug::SkippedRangeNotReplayed) {
-                return None;
-            }
-            state.flush.truncations()
+            (state.flush.truncations(), state.segments.end_of(base_offset))
         };
+        let mut markers = self.lost_markers().await?.0;
+        markers.retain(|offset, _| *offset >= segment_end || covers(found, *offset..offset.next()));
         let mut replay = None::<Replay>;
         loop {
             let (mut scan, end, snapshots, expiration_ms) = {
                 let state = self.state();
                 if state.flush.is_truncating() || state.flush.truncations() != truncations {
-                    return Some(Err(io::Error::other("the log was truncated meanwhile").into()));
+                    return Err(io::Error::other("the log was truncated meanwhile").into());
                 }
                 let end = state.segments.active.base_offset;
                 if let Some(replay) = replay.take_if(|replay| replay.states.end_offset() >= end) {
-                    return Some(Ok(replay));
+                    return Ok(replay);
                 }
                 let snapshots = Vec::from_iter(state.snapshots.up_to(base_offset));
                 let expiration_ms = state.config.producer_id_expiration_ms;
@@ -54,35 +61,44 @@ impl Log {
                 true => scan.quarantines.remove(&base_offset),
                 false => scan.quarantines.insert(base_offset, found.clone()),
             };
+            let markers = std::mem::take(&mut markers);
             let step = reactor::background(move || {
                 let mut replay = match replay {
                     Some(replay) => replay,
-                    None => Replay::from(scan.states_at(base_offset, &snapshots)?),
+                    None => Replay::new(scan.states_at(base_offset, &snapshots)?, markers),
                 };
                 replay.read_closed(&scan, end, expiration_ms).map(|()| replay)
             });
-            match step.await {
-                Ok(further) => replay = Some(further),
-                Err(error) => return Some(Err(error)),
-            }
+            replay = Some(step.await?);
         }
     }
 
-    /// Removes the other snapshots between these offsets, which were written from the wrong state, and then the flag files of the segments
-    /// that are `complete`.
-    pub(super) async fn end_replay(&self, from: Offset, to: Offset, complete: Vec<Offset>) -> io::Result<()> {
+    /// Syncs the new snapshots, and removes the others, which were written from the wrong state. Then it removes the flag files.
+    pub(super) async fn end_replay(&self, Adopted { offsets, complete }: Adopted) -> io::Result<()> {
         self.next_sync().await; // it may be writing such a snapshot
-        let dir = {
-            let state = &mut *self.state_mut();
+        let (dir, mut renewed) = (self.dir(), Vec::new());
+        {
+            let mut state = self.state_mut();
             state.check_online().map_err(io::Error::other)?;
-            let is_wrong = |offset: &Offset| *offset > from && state.segments.get(*offset).is_none();
-            for offset in Vec::from_iter(state.snapshots.up_to(to).filter(is_wrong)) {
-                disk::remove_if_present(&FileKind::ProducerSnapshot.path(&state.dir, offset))?;
-                state.snapshots.remove_aid(offset);
+            for offset in Vec::from_iter(state.snapshots.up_to(offsets.end)) {
+                let path = FileKind::ProducerSnapshot.path(&dir, offset);
+                match state.segments.get(offset) {
+                    _ if offset <= offsets.start => {}
+                    Some(_) => renewed.push(path),
+                    None => {
+                        disk::remove_if_present(&path)?;
+                        state.snapshots.remove_aid(offset);
+                    }
+                }
             }
-            state.dir.clone()
-        };
-        reactor::background(move || disk::sync_dir(&dir)).await?;
+        }
+        reactor::background(move || {
+            for path in renewed {
+                File::open(&path, OpenMode::ReadWrite)?.sync_data_blocking()?;
+            }
+            disk::sync_dir(&dir)
+        })
+        .await?;
         let state = &mut *self.state_mut();
         for base_offset in complete {
             state
@@ -95,37 +111,58 @@ impl Log {
 }
 
 impl State {
-    /// Replays the active segment on the shard, so that no append lies between that and the new state. Returns the segments from
-    /// `base_offset` on whose batches were all readable.
+    /// Whether a segment with the new quarantine `found` has readable batches that the producers lack.
+    pub(super) fn needs_replay(&self, base_offset: Offset, found: &Quarantine) -> bool {
+        let mut known = self
+            .segments
+            .quarantines()
+            .get(&base_offset)
+            .into_iter()
+            .flat_map(Quarantine::ranges);
+        let is_lifted = |range: &BadRange| !covers(found, range.first_offset..range.next_offset);
+        self.integrity.flag_files.skipped().contains(&base_offset)
+            && (found.is_empty() || known.any(is_lifted))
+            && !planted::is(Bug::SkippedRangeNotReplayed)
+    }
+
+    /// Replays the active segment on the shard, so that no append lies between that and the new state.
     pub(super) fn adopt_replay(
         &mut self,
         base_offset: Offset,
         mut replay: Replay,
-    ) -> Result<Vec<Offset>, ScanError> {
+    ) -> Result<Adopted, ScanError> {
         let scan = ProducerScan::of(&self.segments, Offset(i64::MAX));
         replay.read_active(&scan, self.tail().unwritten(usize::MAX))?;
-        let mut complete = Vec::new();
+        let (dir, mut complete) = (&self.dir, Vec::new());
         for segment in &replay.segments {
             match segment.is_complete {
                 true => complete.push(segment.base_offset),
                 false => self
                     .integrity
                     .flag_files
-                    .note_skipped(&self.dir, segment.base_offset, true),
+                    .note_skipped(dir, segment.base_offset, true),
             }
             self.transactions
-                .replace(&self.dir, segment.base_offset, &segment.aborted)?;
+                .replace(dir, segment.base_offset, &segment.aborted)?;
+            if let Some((end, bytes)) = &segment.snapshot {
+                write_whole(&FileKind::ProducerSnapshot.path(dir, *end), bytes)?;
+                self.snapshots.add(*end);
+            }
         }
-        let later = self.segments.closed().range((Excluded(base_offset), Unbounded));
-        for boundary in later
-            .map(|(base_offset, _)| *base_offset)
-            .chain([self.segments.active.base_offset])
-        {
-            self.snapshots.add(boundary);
-        }
-        replay.states.advance_to(self.end_offset());
-        replay.states.replicated_to(self.offsets.high_watermark());
         self.producers = replay.states;
-        Ok(complete)
+        self.producers.advance_to(self.segments.end_offset());
+        self.producers.replicated_to(self.offsets.high_watermark());
+        if let Some((id, offset)) = self.integrity.forgotten_producers {
+            self.producers.forget_before(id, offset);
+        }
+        Ok(Adopted {
+            offsets: base_offset..self.end_offset(),
+            complete,
+        })
     }
+}
+
+fn covers(quarantine: &Quarantine, offsets: Range<Offset>) -> bool {
+    let mut ranges = quarantine.ranges().iter();
+    ranges.any(|range| range.first_offset <= offsets.start && offsets.end <= range.next_offset)
 }
