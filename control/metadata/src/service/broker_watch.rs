@@ -44,6 +44,8 @@ pub(super) struct BrokerWatch {
     clocks: RefCell<BrokerClocks>,
     /// When a shared store last confirmed that this controller has not been replaced.
     confirmed: Cell<Instant>,
+    /// The offset of the image with which this member became the controller.
+    first_offset: Cell<Offset>,
     /// Notified when a deadline may have moved forward.
     changed: Notify,
 }
@@ -71,6 +73,7 @@ impl BrokerWatch {
             own_clock,
             clocks: RefCell::default(),
             confirmed: Cell::default(),
+            first_offset: Cell::new(Offset::NONE),
             changed: Notify::new(),
         }
     }
@@ -101,6 +104,7 @@ impl BrokerWatch {
         self.heartbeat_times
             .borrow_mut()
             .took_over(now, image, predecessor);
+        self.first_offset.set(image.position().offset);
         // The store has just accepted this controller.
         self.confirmed.set(now);
     }
@@ -247,8 +251,8 @@ impl BrokerWatch {
     }
 
     /// A voter that has sent a heartbeat since the takeover, while another process is registered with this node's id. That process may
-    /// still run, and only a controller with another id would hear it (invariant 24). Voters that have crashed with this node register
-    /// no earlier than it does, so they cause no election.
+    /// still run, and only a controller with another id would hear it (invariant 24). A voter that has registered since does not count:
+    /// it would not know that all brokers were down.
     fn successor_if_unproven(&self) -> Option<BrokerId> {
         let (image, own) = (self.state.image(), self.state.me.id);
         let is_taken = image.node(own).is_some_and(|own| !own.fenced) && !self.is_registered(&image);
@@ -257,7 +261,12 @@ impl BrokerWatch {
         }
         let times = self.heartbeat_times.borrow();
         let mut voters = self.state.log().voters().into_iter();
-        voters.find(|voter| times.last_heard(*voter) > times.last_heard(own))
+        let has_stayed = |voter| {
+            image
+                .node(voter)
+                .is_some_and(|node| node.epoch.0 <= self.first_offset.get().0)
+        };
+        voters.find(|voter| has_stayed(*voter) && times.last_heard(*voter) > times.last_heard(own))
     }
 
     fn successor_if_isolated(&self) -> Option<BrokerId> {
