@@ -1,4 +1,4 @@
-"""Measures the figures of the balancer in docs/reference/performance.md. It asserts no time.
+"""Measures the figures of the balancer. It asserts no time.
 
 The arguments choose rows; RINGLOG_TEST_PARTITIONS changes the size of `many`."""
 

@@ -1,4 +1,4 @@
-"""Measures the figures of mirrors in docs/reference/performance.md. It asserts no time.
+"""Measures the figures of mirrors. It asserts no time.
 
 The arguments choose rows; RINGLOG_TEST_GB changes the size of the first copy, and RINGLOG_TEST_WINDOW_MB the TCP window of `distant`."""
 

@@ -1,4 +1,4 @@
-"""Measures the registry's figures in docs/reference/performance.md. It asserts no time. The arguments choose rows.
+"""Measures the registry's figures. It asserts no time. The arguments choose rows.
 
 The broker has one core, and this program another one. If this program is the slower of the two, the broker's processor time tells more.
 """

@@ -1,4 +1,4 @@
-"""Measures the figures of tiered storage in docs/reference/performance.md. It asserts no time.
+"""Measures the figures of tiered storage. It asserts no time.
 
 The arguments choose rows; RINGLOG_TEST_GB changes the size."""
 

@@ -1,5 +1,5 @@
-//! `cargo xtask tiered`, `registry`, `mirror`, `balance` and `console`: their figures in docs/reference/performance.md, and the pictures of
-//! the console, from a release build.
+//! `cargo xtask tiered`, `registry`, `mirror`, `balance` and `console`: their figures, and the pictures of the console, from a release
+//! build.
 
 use crate::shell::{self, Done};
 use crate::{build, install};

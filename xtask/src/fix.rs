@@ -1,7 +1,7 @@
 //! `cargo xtask fix`: repairs findings of `verify` that need no decision.
 
-use crate::documents;
 use crate::shell::{self, Done};
+use crate::{compare, documents};
 
 pub fn run() -> Done {
     shell::step("clippy --fix");
@@ -11,5 +11,7 @@ pub fn run() -> Done {
     shell::step("formatting");
     shell::run(shell::cargo().args(["fmt", "--all"]))?;
     shell::step("docs/reference/configuration.md");
-    documents::write_config()
+    documents::write_config()?;
+    shell::step("the tables and charts of docs/reference/performance.csv");
+    compare::write_documents()
 }

@@ -36,8 +36,6 @@ pub enum Contender {
 }
 
 impl Contender {
-    pub const ALL: [Contender; 3] = [Contender::Ringlog, Contender::Kafka, Contender::Other];
-
     pub fn name(self) -> &'static str {
         match self {
             Contender::Ringlog => "ringlog",

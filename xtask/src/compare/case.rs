@@ -61,13 +61,6 @@ pub enum Durability {
 impl Durability {
     pub const ALL: [Durability; 2] = [Durability::Fsync, Durability::PageCache];
 
-    pub fn default_of(contender: Contender) -> Durability {
-        match contender.is_ringlog() {
-            true => Durability::Fsync,
-            false => Durability::PageCache,
-        }
-    }
-
     pub fn topic_config(self, contender: Contender) -> &'static str {
         match (self, contender.is_ringlog()) {
             (Durability::PageCache, true) => "ringlog.durability=page-cache",

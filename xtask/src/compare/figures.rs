@@ -1,4 +1,4 @@
-//! Measured figures, and their ratios.
+//! The figures of a run, with the values of their rounds.
 
 use super::broker::Contender;
 use super::case::Case;
@@ -28,27 +28,17 @@ pub enum Mark {
 impl Mark {
     pub const ALL: [Mark; 4] = [Mark::Saturated, Mark::Unsteady, Mark::Overloaded, Mark::Stalled];
 
-    pub fn sign(self) -> char {
-        match self {
-            Mark::Saturated => '*',
-            Mark::Unsteady => '+',
-            Mark::Overloaded => '!',
-            Mark::Stalled => '#',
-        }
+    /// A full core of the load only understates a broker. The other marks make a comparison unfair.
+    pub fn prevents_ratio(self) -> bool {
+        self != Mark::Saturated
     }
 
-    fn markdown(self) -> String {
-        format!("\\{}", self.sign())
-    }
-
-    pub fn meaning(self) -> &'static str {
+    pub fn remark(self, broker: &str) -> String {
         match self {
-            Mark::Saturated => "The load's core was full: the broker may be faster.",
-            Mark::Unsteady => "The broker was still warming up: it may become faster.",
-            Mark::Overloaded => {
-                "The broker did not keep the rate of the producers. Their latency is that of a queue, and readers had less competition."
-            }
-            Mark::Stalled => "The broker stalled while the cores and the disks were idle. The row is void.",
+            Mark::Saturated => format!("the load's core was full with {broker}"),
+            Mark::Unsteady => format!("{broker} was still warming up"),
+            Mark::Overloaded => format!("{broker} did not keep the rate"),
+            Mark::Stalled => format!("{broker} stalled beside idle cores and disks"),
         }
     }
 }
@@ -81,45 +71,18 @@ impl Figure {
         }
     }
 
-    /// A mark counts if at least half of the rounds have it. Fewer rounds do not decide the median. A stall counts in any round.
+    /// A mark counts if at least half of the rounds have it. Fewer rounds do not decide the median. A stall or a missed rate
+    /// counts in any round.
     pub fn has(&self, contender: Contender, mark: Mark) -> bool {
         let marked = self
             .marks
             .iter()
             .filter(|found| **found == (contender, mark))
             .count();
-        marked > 0 && (mark == Mark::Stalled || marked * 2 >= self.rounds(contender).len())
+        marked > 0
+            && (matches!(mark, Mark::Stalled | Mark::Overloaded)
+                || marked * 2 >= self.rounds(contender).len())
     }
-
-    /// The median with its marks, as markdown.
-    pub fn cell(&self, contender: Contender) -> Option<String> {
-        let marks = Mark::ALL.into_iter().filter(|mark| self.has(contender, *mark));
-        Some(number(self.median(contender)?) + &marks.map(Mark::markdown).collect::<String>())
-    }
-
-    /// The marks as plain text.
-    pub fn signs(&self, contender: Contender) -> String {
-        let used = Mark::ALL.into_iter().filter(|mark| self.has(contender, *mark));
-        used.map(Mark::sign).collect()
-    }
-
-    pub fn is_marked(&self, mark: Mark) -> bool {
-        Contender::ALL.iter().any(|who| self.has(*who, mark))
-    }
-
-    /// ringlog's median divided by that of Kafka, or of the second ringlog. A void row has no ratio.
-    pub fn ratio(&self) -> Option<f64> {
-        let rival = self.median(Contender::Kafka).or(self.median(Contender::Other))?;
-        (rival > 0.0 && !self.is_marked(Mark::Stalled)).then_some(self.median(Contender::Ringlog)? / rival)
-    }
-}
-
-/// Explains the marks that these figures have, a paragraph each.
-pub fn legend(figures: &[&Figure]) -> String {
-    let is_used = |mark: &Mark| figures.iter().any(|figure| figure.is_marked(*mark));
-    let used = Mark::ALL.into_iter().filter(is_used);
-    used.map(|mark| format!("\n{} {}\n", mark.markdown(), mark.meaning()))
-        .collect()
 }
 
 /// Rounds to three significant digits, but keeps all digits before the point.
@@ -201,53 +164,7 @@ impl Figures {
 
 #[cfg(test)]
 mod tests {
-    use super::super::row::Row;
     use super::*;
-
-    fn figure(ours: &[f64], rival: Contender, theirs: &[f64]) -> Figure {
-        let mut figures = Figures::default();
-        for (who, values) in [(Contender::Ringlog, ours), (rival, theirs)] {
-            for value in values {
-                figures.add(Row::Small, "x", RATE, who, *value);
-            }
-        }
-        figures.lines.remove(0)
-    }
-
-    /// One lucky round must not decide a ratio.
-    #[test]
-    fn ratios_compare_medians() {
-        assert_eq!(
-            figure(&[900.0, 1.0, 800.0], Contender::Kafka, &[500.0]).ratio(),
-            Some(1.6)
-        );
-        assert_eq!(
-            figure(&[700.0], Contender::Other, &[400.0, 600.0]).ratio(),
-            Some(1.4)
-        );
-
-        assert_eq!(figure(&[700.0], Contender::Kafka, &[0.0]).ratio(), None);
-        assert_eq!(figure(&[], Contender::Kafka, &[1.0]).ratio(), None);
-    }
-
-    #[test]
-    fn a_mark_needs_half_of_the_rounds() {
-        let mut figure = figure(&[1.0], Contender::Kafka, &[2.0, 3.0, 4.0]);
-        figure.marks.push((Contender::Kafka, Mark::Unsteady));
-        assert_eq!(figure.cell(Contender::Kafka).as_deref(), Some("3"));
-        assert_eq!(legend(&[&figure]), "");
-        figure.marks.push((Contender::Kafka, Mark::Unsteady));
-        assert_eq!(figure.cell(Contender::Kafka).as_deref(), Some("3\\+"));
-        assert_eq!(figure.cell(Contender::Ringlog).as_deref(), Some("1"));
-        assert!(legend(&[&figure]).contains("warming up"));
-    }
-
-    #[test]
-    fn a_stall_in_one_round_leaves_no_ratio() {
-        let mut figure = figure(&[1.0], Contender::Kafka, &[2.0, 3.0, 4.0]);
-        figure.marks.push((Contender::Kafka, Mark::Stalled));
-        assert_eq!(figure.ratio(), None);
-    }
 
     #[test]
     fn numbers_are_short() {

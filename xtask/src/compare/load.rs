@@ -15,11 +15,12 @@ use std::time::{Duration, UNIX_EPOCH};
 
 /// Above this share of its core, the load is the limit and not the broker.
 const SATURATED: f64 = 0.97;
+/// A broker keeps a rate if it reaches this share. The answers to the last records come after the end.
+const KEPT_SHARE_MIN: f64 = 0.9;
 /// With a time limit for the run, a load that takes this much longer than planned is killed.
 const OVERDUE: Duration = Duration::from_secs(60);
-/// The lines of the disk in the summary.
-pub const DISK_LATENCY: &str = "the disk alone: synced write of 4 KiB";
-pub const DISK_RATE: &str = "the disk alone: synced writes of 64 KiB to written blocks of 100 files";
+const DISK_LATENCY: &str = "the disk alone: synced write of 4 KiB";
+const DISK_RATE: &str = "the disk alone: synced writes of 64 KiB to written blocks of 100 files";
 
 /// Arguments of the load, without those for broker, topic and length.
 #[derive(Debug, Clone, Default)]
@@ -263,8 +264,16 @@ impl Report {
         Ok(self.number("settings/started_unix_ms")? / 1e3 + delay_s)
     }
 
+    /// Whether producers that reached `rate` got their records through when they were due. A queue that is emptied after the end leaves
+    /// the rate intact, but the median record has waited for half of that time.
+    pub fn has_kept(&self, rate: f64) -> bool {
+        let late_share = || Some(2.0 * self.number("p50_us").ok()? / 1e6 / self.number("seconds").ok()?);
+        self.due_rate().is_none_or(|due| rate >= due * KEPT_SHARE_MIN)
+            && late_share().is_none_or(|share| share <= 1.0 - KEPT_SHARE_MIN)
+    }
+
     /// The records per second that the producers were asked for.
-    pub fn due_rate(&self) -> Option<f64> {
+    fn due_rate(&self) -> Option<f64> {
         let settings = &self.json["settings"];
         match settings["workload"]["producerRate"].as_str() {
             Some(as_written) => as_written.parse().ok(),
@@ -354,5 +363,14 @@ mod tests {
         assert!(report.is_load_saturated());
         assert!(report.number("p50_us").is_err());
         assert_eq!(report.due_rate(), Some(3.0));
+    }
+
+    /// The latency of a queue would give ringlog a lead of any size.
+    #[test]
+    fn a_rate_is_kept_only_without_a_growing_queue() {
+        for (rate, p50_us, is_kept) in [(98.0, 5e3, true), (80.0, 5e3, false), (100.0, 1.7e6, false)] {
+            let json = serde_json::json!({"seconds": 3.0, "p50_us": p50_us, "settings": {"rate": 100}});
+            assert_eq!(Report { json }.has_kept(rate), is_kept, "{rate}, {p50_us}");
+        }
     }
 }

@@ -15,8 +15,8 @@
 //! measurement on it, with the loads of [`spread`], [`backlog`] and [`rolling`]. [`restart`] starts its own brokers. [`machine`] and
 //! [`process`] read the kernel's counters, and [`activity`] samples them.
 //!
-//! [`figures`] holds the results. [`report`] writes them, with [`summary`] and [`chart`]. [`profile`] shows where the broker spends its time.
-//! [`scaling`] repeats a session with more and more shards.
+//! [`figures`] holds the results, [`matrix`] compares them, and [`report`] saves them. [`publish`] writes them into the documents, with
+//! [`summary`] and [`chart`]. [`profile`] shows where the broker spends its time. [`scaling`] repeats a session with more and more shards.
 
 mod activity;
 mod backlog;
@@ -31,10 +31,12 @@ mod figures;
 mod kafka;
 mod load;
 mod machine;
+mod matrix;
 mod options;
 mod place;
 mod process;
 mod profile;
+mod publish;
 mod report;
 mod restart;
 mod rolling;
@@ -54,6 +56,7 @@ pub use broker::{Broker, Home, LOAD_CORE};
 pub use cluster::Cluster;
 pub use place::{Folder, LoopImage, remove_leftovers};
 pub use process::is_root;
+pub use publish::write_documents;
 
 use crate::shell::Done;
 

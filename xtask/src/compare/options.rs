@@ -12,11 +12,11 @@ pub const USAGE: &str = "\
 usage: cargo xtask compare [SET] [ROW]... [OPTION]...
 
 sets of rows:
-  summary             the rows of README.md and docs/reference/performance.md (default; under 45 minutes)
+  summary             one broker, on both disks and at each durability (default; under 45 minutes)
   spread              6x15 100x15 retention 100x63 1000x2 (partitions x records a batch)
-  shards              100x15 100x63 small, of ringlog alone with 1 to 16 shards; the result is a chart
-  replicas            100x15 100x63 light steady keys rolling, on three brokers with a cloud disk each (10 minutes)
-  encodings           tls lz4 zstd, on the local disk (5 minutes)
+  shards              100x15 100x63 small, of ringlog alone with fsync and 1, 4 and 16 shards; the result is a chart
+  replicas            100x15 100x63 light steady keys rolling, on three brokers with a cloud disk each (20 minutes)
+  encodings           tls lz4 zstd, on the local disk (10 minutes)
 
 `replicas` and `encodings` give each broker its default durability. Rows after these words select from their set.
 
@@ -24,9 +24,9 @@ rows of the summary:
   6x15 100x15 retention 100x63 1000x2 small light keys consumers backlog recover disk
 
   --quick             small data and short runs, to test the command; the figures mean nothing
-  --rounds N          interleaved rounds, of which the table has the median (default 3; 1 for replicas and encodings)
+  --rounds N          interleaved rounds, of which the table has the median (default 3)
   --minutes N         time limit: a row gets further rounds only while there is time for the first round of all
-                      later rows (default 45 for the summary, otherwise none)
+                      later rows (default 45 for the summary without --write, otherwise none)
   --disk DISK         local, cloud or both (default: that of the set, or both); cloud is a model of AWS's gp3 with XFS,
                       which needs root, xfsprogs and 8 GiB of memory (replicas: 12). The row recover runs only on the local disk
   --shards N          the shards of each ringlog, which share the broker's cores (default 4)
@@ -37,11 +37,14 @@ rows of the summary:
   --data-dir DIR      data directories of the brokers (default: the folder for temporary files)
   --binary FILE       the ringlog for broker and load (default: a release build)
   --perf              profile the broker during the measurement, and count its system calls afterwards
-  --write             write the figures of the set into docs/reference/performance.md, and the summary also into README.md
+  --write             replace these rows in docs/reference/performance.csv, and update the documents that show them
 
 For root, the run limits the dirty pages of each disk to 64 MiB, which also slows other programs that write there.
 All figures go to target/compare/compare.md. A ratio is ringlog's figure divided by the other broker's.";
 
+/// The default, and the least for published figures.
+pub const ROUNDS: usize = 3;
+const SHARDS: usize = 4;
 const SUMMARY_TIME_LIMIT: Duration = Duration::from_secs(45 * 60);
 
 #[derive(Debug, Clone)]
@@ -106,7 +109,7 @@ impl Scale {
         }
     }
 
-    /// `replicas` and `encodings` have one round of long turns, because Kafka's warm-up takes half of their time.
+    /// `replicas` and `encodings` have few cases, so their turns can be longer.
     fn fit(&mut self, suite: Suite) {
         match suite {
             Suite::Summary | Suite::Shards => return,
@@ -161,7 +164,7 @@ impl Options {
             time_limit: None,
             disks: Vec::new(),
             contenders: vec![Contender::Ringlog, Contender::Kafka],
-            shards: 4,
+            shards: SHARDS,
             settings: Vec::new(),
             other_binary: None,
             other_settings: Vec::new(),
@@ -254,15 +257,11 @@ impl Options {
         }
         self.rows.sort();
         self.rows.dedup();
-        if self.rows == Row::summary() && self.rounds == 0 && !self.perf {
+        if self.rows == Row::summary() && self.rounds == 0 && !self.perf && !self.write {
             self.time_limit.get_or_insert(SUMMARY_TIME_LIMIT);
         }
         if self.rounds == 0 {
-            self.rounds = if self.scale.is_quick || self.suite.has_only_defaults() {
-                1
-            } else {
-                3
-            };
+            self.rounds = if self.scale.is_quick { 1 } else { ROUNDS };
         }
         if !self.scale.is_quick {
             self.scale.fit(self.suite);
@@ -277,10 +276,12 @@ impl Options {
         }
         let has_contenders =
             self.suite == Suite::Shards || self.contenders == [Contender::Ringlog, Contender::Kafka];
-        let is_whole = self.rows == all_rows && self.disks == self.suite.disks() && has_contenders;
-        if self.write && (!is_whole || self.scale.is_quick || self.perf) {
+        let has_defaults = self.settings.is_empty() && self.shards == SHARDS && self.rounds >= ROUNDS;
+        let has_disks = self.disks.iter().all(|disk| self.suite.disks().contains(disk));
+        if self.write && (!(has_contenders && has_defaults && has_disks) || self.scale.is_quick || self.perf)
+        {
             return Err(
-                "--write needs all rows, brokers and disks of a set, without --quick and --perf".into(),
+                "--write needs the brokers, settings and disks of a set in three rounds, without --quick and --perf".into(),
             );
         }
         if self.schedule().is_empty() {
@@ -308,6 +309,14 @@ impl Options {
             .flat_map(|disk| self.rows.iter().map(|row| (*disk, *row)));
         all.filter(|(disk, row)| *disk == Disk::Local || row.stage().is_some() || *row == Row::Disk)
             .collect()
+    }
+
+    /// The contender by whose figures those of ringlog are divided.
+    pub fn rival(&self) -> Contender {
+        match self.contenders.contains(&Contender::Other) {
+            true => Contender::Other,
+            false => Contender::Kafka,
+        }
     }
 
     /// The brokers that a row measures.
@@ -351,8 +360,9 @@ mod tests {
             "--rounds 0",
             "--target rabbit",
             "--quick --write",
-            "small --write",
-            "--disk local --write",
+            "--rounds 2 --write",
+            "--shards 1 --write",
+            "--set a=b --write",
             "--disk tape",
             "recover --disk cloud",
             "--minutes 0",
@@ -363,7 +373,6 @@ mod tests {
             "replicas tls",
             "replicas encodings",
             "replicas --disk both",
-            "replicas light --write",
             "replicas --disk local --write",
             "encodings --target ringlog --write",
             "--against old --write",
@@ -395,7 +404,7 @@ mod tests {
         let is_limited = |line| parse(line).expect("a good line").time_limit.is_some();
         assert_eq!(
             ["", "summary --write", "--rounds 3", "small"].map(is_limited),
-            [true, true, false, false]
+            [true, false, false, false]
         );
     }
 

@@ -2,20 +2,21 @@
 
 use chart::{Anchor, Scale, Svg};
 
-use super::broker::Contender;
-use super::case::{Case, Disk, Durability};
+use super::case::Disk;
 use super::chart::{AXIS, BLUE, ORANGE};
-use super::figures::{CPU, Figures, RATE, number};
+use super::figures::{CPU, RATE, number};
+use super::matrix::Entry;
 use super::options::Options;
 use super::row::Row;
 use super::session::Session;
-use super::{profile, report};
-use crate::shell::{self, Done};
+use super::suite::Suite;
+use super::{profile, publish, report};
+use crate::shell::Done;
 
-const SHARD_COUNTS: [usize; 5] = [1, 2, 4, 8, 16];
+const SHARD_COUNTS: [usize; 3] = [1, 4, 16];
 pub const ROWS: [Row; 3] = [Row::Spread100x15, Row::Spread100x63, Row::Small];
 const UNITS: [&str; 2] = [RATE, CPU];
-const CHART: &str = "shards.svg";
+pub const CHART: &str = "shards.svg";
 
 const PANEL_WIDTH: f64 = 290.0;
 const PANEL_HEIGHT: f64 = 200.0;
@@ -24,8 +25,7 @@ const LEGEND_HEIGHT: f64 = 30.0;
 const MARGIN: f64 = 40.0;
 
 pub fn run(options: &Options) -> Done {
-    let (mut measured, mut head) = (Vec::new(), String::new());
-    let [first, .., last] = SHARD_COUNTS;
+    let mut entries = Vec::new();
     for shards in SHARD_COUNTS {
         let mut session = Session::open(Options {
             shards,
@@ -33,24 +33,16 @@ pub fn run(options: &Options) -> Done {
         })?;
         session.measure()?;
         session.outcome()?;
-        if shards == last {
-            head = report::head(&session, &format!("{first} to {last}"));
-        }
-        measured.push(std::mem::take(&mut session.figures));
+        entries.extend(session.entries());
     }
-    let chart = svg(&measured);
-    report::put(&profile::folder()?.join(CHART), &chart)?;
-    if !options.write {
-        return Ok(());
+    report::put(&profile::folder()?.join(CHART), &svg(&entries))?;
+    match options.write {
+        true => publish::store(entries),
+        false => Ok(()),
     }
-    let document = shell::root().join(report::DOCUMENT);
-    report::put(&document.with_file_name(CHART), &chart)?;
-    let section = format!("![Throughput and CPU time against the number of shards]({CHART})\n\n{head}");
-    report::fill(&document, options.suite.mark(), &section)
 }
 
-/// `measured` has the figures of each of [`SHARD_COUNTS`].
-fn svg(measured: &[Figures]) -> String {
+pub fn svg(entries: &[Entry]) -> String {
     let width = PANEL_WIDTH * ROWS.len() as f64;
     let mut svg = Svg::picture((width, LEGEND_HEIGHT + PANEL_HEIGHT * UNITS.len() as f64));
     for (disk, shift, anchor) in [
@@ -67,8 +59,8 @@ fn svg(measured: &[Figures]) -> String {
     }
     for (line, unit) in UNITS.into_iter().enumerate() {
         for (column, row) in ROWS.into_iter().enumerate() {
-            let values = Disk::ALL
-                .map(|disk| Vec::from_iter(measured.iter().map(|figures| median(figures, row, disk, unit))));
+            let values =
+                Disk::ALL.map(|disk| SHARD_COUNTS.map(|shards| median(entries, shards, row, disk, unit)));
             let (left, top) = (
                 PANEL_WIDTH * column as f64,
                 LEGEND_HEIGHT + PANEL_HEIGHT * line as f64,
@@ -79,23 +71,16 @@ fn svg(measured: &[Figures]) -> String {
     svg.finish()
 }
 
-/// The figure with fsync, which is the default.
-fn median(figures: &Figures, row: Row, disk: Disk, unit: &str) -> Option<f64> {
-    let durability = Some(Durability::Fsync);
-    let case = Case {
-        row,
-        disk,
-        durability,
-    };
-    let figure = figures
-        .lines
-        .iter()
-        .find(|figure| figure.case == case && figure.unit == unit)?;
-    figure.median(Contender::Ringlog)
+fn median(entries: &[Entry], shards: usize, row: Row, disk: Disk, unit: &str) -> Option<f64> {
+    let wanted = [Suite::Shards.name(), row.name(), disk.name(), unit];
+    let mut of_shards = entries.iter().filter(|entry| entry.shards == shards);
+    of_shards
+        .find(|entry| [&entry.set, &entry.row, &entry.disk, &entry.unit] == wanted)?
+        .ringlog
 }
 
 /// One line for each of [`Disk::ALL`]. The scale begins at zero, so that noise does not look like a trend.
-fn panel(svg: &mut Svg, left: f64, top: f64, title: &str, values: &[Vec<Option<f64>>; 2]) {
+fn panel(svg: &mut Svg, left: f64, top: f64, title: &str, values: &[[Option<f64>; SHARD_COUNTS.len()]; 2]) {
     let highest = values
         .iter()
         .flatten()
@@ -147,28 +132,24 @@ fn colour(disk: Disk) -> &'static str {
 
 #[cfg(test)]
 mod tests {
+    use super::super::matrix::BOTH_FSYNC;
+    use super::super::summary::example;
     use super::*;
 
-    /// A chart with the figures of the page cache, or with a scale that hides a fall, would flatter ringlog.
+    /// A chart with the figures of another set, or with a scale that hides a fall, would flatter ringlog.
     #[test]
-    fn the_lines_have_the_figures_with_fsync_on_a_scale_from_zero() {
-        let measured = [100.0, 100.0, 100.0, 50.0, 25.0].map(|rate| {
-            let mut figures = Figures::default();
-            for (durability, rate) in [(Durability::PageCache, 999.0), (Durability::Fsync, rate)] {
-                let case = Case {
-                    row: ROWS[0],
-                    disk: Disk::Cloud,
-                    durability: Some(durability),
-                };
-                figures.add(case, "load", RATE, Contender::Ringlog, rate);
-            }
-            figures
-        });
-        let svg = svg(&measured);
-        assert!(
-            svg.contains(r#"points="40,70 93,70 145,70 198,130 250,160""#),
-            "{svg}"
-        );
+    fn the_lines_have_the_figures_of_their_set_on_a_scale_from_zero() {
+        let entries = [
+            (Suite::Summary, 4, 999.0),
+            (Suite::Shards, 1, 100.0),
+            (Suite::Shards, 4, 50.0),
+            (Suite::Shards, 16, 25.0),
+        ];
+        let svg = svg(&entries.map(|(suite, shards, rate)| Entry {
+            shards,
+            ..example(suite, BOTH_FSYNC, ROWS[0], RATE, rate)
+        }));
+        assert!(svg.contains(r#"points="40,70 145,130 250,160""#), "{svg}");
         assert!(svg.contains(">25<") && !svg.contains(">999<"));
     }
 }

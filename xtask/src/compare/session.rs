@@ -7,10 +7,11 @@ use super::cluster::Cluster;
 use super::dirty_limit::DirtyLimit;
 use super::figures::{Figures, Mark};
 use super::load::{self, Length, Load, Report};
+use super::matrix::{self, Entry};
 use super::options::Options;
 use super::place::remove_leftovers;
 use super::row::Row;
-use super::{estimate, machine, profile, report, restart, turns};
+use super::{estimate, machine, profile, publish, report, restart, turns};
 use crate::build;
 use crate::cloud_disk::CloudDisk;
 use crate::install;
@@ -112,9 +113,14 @@ impl Session {
     pub fn run(mut self) -> Done {
         self.measure()?;
         if self.options.write {
-            report::write(&self)?;
+            publish::store(self.entries())?;
+            publish::describe(report::machine(&self))?;
         }
         self.outcome()
+    }
+
+    pub fn entries(&self) -> Vec<Entry> {
+        matrix::entries(&self.figures, &self.options, &self.version)
     }
 
     /// Measures all rows, and prints their figures.

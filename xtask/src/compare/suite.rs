@@ -1,4 +1,4 @@
-//! A suite is a set of rows with common conditions, and with its own block in the document.
+//! A suite is a set of rows with common conditions.
 
 use super::case::{Disk, Durability};
 use super::row::Row;
@@ -54,19 +54,19 @@ impl Suite {
 
     /// A round has a turn for each of these durabilities. `None` is the broker's default.
     pub fn durabilities(self) -> Vec<Option<Durability>> {
-        match self.has_only_defaults() {
-            true => vec![None],
-            false => Durability::ALL.map(Some).to_vec(),
+        match self {
+            Suite::Summary => Durability::ALL.map(Some).to_vec(),
+            Suite::Shards => vec![Some(Durability::Fsync)],
+            Suite::Replicas | Suite::Encodings => vec![None],
         }
     }
 
-    /// The comment before the generated block of the document.
-    pub fn mark(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
-            Suite::Summary => "<!-- compare summary -->\n",
-            Suite::Shards => "<!-- compare shards -->\n",
-            Suite::Replicas => "<!-- compare replicas -->\n",
-            Suite::Encodings => "<!-- compare encodings -->\n",
+            Suite::Summary => "summary",
+            Suite::Shards => "shards",
+            Suite::Replicas => "replicas",
+            Suite::Encodings => "encodings",
         }
     }
 }

@@ -15,8 +15,6 @@ use std::time::{Duration, Instant};
 
 /// A JVM whose compiler takes more of the core is not warm.
 pub const COMPILER_SHARE_MAX: f64 = 0.05;
-/// A broker keeps a rate if it reaches this share. The answers to the last records come after the end.
-const KEPT_SHARE_MIN: f64 = 0.9;
 /// Time for the writes that a broker begins after its last answer.
 const LAST_WRITES: Duration = Duration::from_millis(300);
 
@@ -25,7 +23,9 @@ pub fn measure(run: &Run<'_>, session: &mut Session, cluster: &mut Cluster) -> D
     if row.stage() == Some(stage::Stage::OfWorkload) {
         load = load.topic_config(stage::config(cluster, run.case));
     }
-    if session.round == 0 && run.contender == Contender::Kafka && row != Row::Backlog {
+    // A rolling restart leaves Kafka cold for the next round.
+    let is_cold = session.round == 0 || row == Row::Rolling;
+    if is_cold && run.contender == Contender::Kafka && row != Row::Backlog {
         warm_up::for_row(session, cluster, row, &load)?;
         sync(session, run.case.disk)?;
     }
@@ -214,9 +214,7 @@ pub fn marks(compiler: &Compiler, report: &Report, paced_rate: Option<f64>) -> V
         Mark::Saturated => report.is_load_saturated(),
         Mark::Stalled => false, // only an `Activity` shows it
         Mark::Unsteady => compiler.is_busy(),
-        Mark::Overloaded => paced_rate
-            .zip(report.due_rate())
-            .is_some_and(|(rate, due)| rate < due * KEPT_SHARE_MIN),
+        Mark::Overloaded => paced_rate.is_some_and(|rate| !report.has_kept(rate)),
     };
     Mark::ALL.into_iter().filter(applies).collect()
 }

@@ -74,13 +74,7 @@ impl Turns<'_> {
         self.revive(session);
         let failures = session.notes.len();
         self.with_each(session, row, "preparing", stage::prepare);
-        // A second rolling restart would begin with a cold Kafka.
-        let rounds = if row == Row::Rolling {
-            1
-        } else {
-            session.options.rounds
-        };
-        for round in 0..rounds {
+        for round in 0..session.options.rounds {
             if session.notes.len() > failures || (round > 0 && !session.begin_round(self.disk, row, round)) {
                 break;
             }

@@ -27,7 +27,7 @@ const SUMMARY_ROWS: [Row; 7] = [
     Row::Backlog,
 ];
 /// Before its first round, a row warms a JVM for at most this many windows.
-const ROW_WINDOWS_MAX: usize = 3;
+const ROW_WINDOWS_MAX: usize = 4;
 
 /// ringlog only needs to create its journal and its buffers. Kafka gets all loads, until its compiler is nearly idle.
 pub fn run(session: &Session, cluster: &Cluster) -> Done {
@@ -63,11 +63,12 @@ fn is_over(scale: &Scale, elapsed: Duration, share: f64) -> bool {
     elapsed >= scale.warm_max || (elapsed >= scale.warm_min && share <= COMPILER_SHARE_MAX)
 }
 
-/// A new load makes a JVM compile further code, and compile some again.
+/// A new load makes a JVM compile further code, and compile some again. A window is as long as a turn, so both judge the compiler alike.
 pub fn for_row(session: &Session, cluster: &Cluster, row: Row, load: &Load) -> Done {
+    let length = Length::Seconds(Duration::ZERO, session.options.scale.turn);
     for _ in 0..ROW_WINDOWS_MAX {
         let compiler = Compiler::watch(cluster);
-        load.run(session, cluster, row.name(), window(session))?;
+        load.run(session, cluster, row.name(), length)?;
         if !compiler.is_busy() || session.options.scale.is_quick {
             break;
         }
