@@ -1,6 +1,9 @@
 """Apache Kafka as a source: one broker or three of 4.3, or one of 3.9 on ZooKeeper. `Scene.start` starts them."""
 
-from broker import Broker, free_port, java
+import socket
+import ssl
+
+from broker import READY_SECONDS, Broker, free_port, java
 from certificates import Certificates
 from cluster import Cluster, Metadata
 from secured import AUTHORIZER, SCRAM_MODULE
@@ -17,9 +20,21 @@ KRAFT_SETTINGS = SETTINGS | {"share.coordinator.state.topic.num.partitions": "1"
                              "group.consumer.min.heartbeat.interval.ms": "500"}
 
 
+class SecuredKafka(Broker):
+    def await_ready(self, marker=None):
+        """A JVM loads its TLS code in its first handshake, which must not count against the timeout of a link's request."""
+        super().await_ready(marker)
+        host, port = self.secure.split(":")
+        context = ssl.create_default_context(cafile=self.home / "ca.pem")
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        with socket.create_connection((host, int(port)), timeout=READY_SECONDS) as plain:
+            context.wrap_socket(plain, server_hostname=host).close()
+        return self
+
+
 def kafka(settings=None):
     """One broker. Its second listener, `secure`, needs TLS and SCRAM and applies ACLs. Its authority is ca.pem in its home."""
-    broker = Broker(KRAFT_SETTINGS | AUTHORIZER | (settings or {}), name="kafka", target="kafka")
+    broker = SecuredKafka(KRAFT_SETTINGS | AUTHORIZER | (settings or {}), name="kafka", target="kafka")
     broker.secure = f"127.0.0.1:{free_port()}"
     Certificates(broker.home).issue("broker", "/CN=broker", "IP:127.0.0.1")
     broker.settings |= {
