@@ -80,6 +80,7 @@ mod tests {
 
     use super::*;
     use crate::format::transaction_index::{self, test_entry as entry};
+    use crate::producers::TransactionIndexes;
     use crate::segment::write_whole;
 
     const PATH: &str = "/log-0/00000000000000000000.txnindex";
@@ -113,21 +114,26 @@ mod tests {
     }
 
     #[test]
-    fn what_only_the_page_cache_has_is_synced_by_a_start() {
+    fn what_only_the_page_cache_has_is_synced_by_a_start_and_by_a_replay() {
         // The process was killed before its sync, and the next one took the file for complete. The recovery point
         // advanced, and power failed. Consumers with `read_committed` then got aborted records.
-        let disk = made(&[]);
-        let path = Path::new(PATH);
-        let grown = live(&disk, 0, None, |_| {
-            let file = File::open(path, OpenMode::ReadWrite).unwrap();
-            file.write_all_at(&encode(&[entry(1, 0, 5)]), 0).unwrap();
-        });
-        assert_eq!(grown, Outcome::Done(()));
-        let restored = live(&disk, 0, None, |dir| {
-            restore(dir, Offset(0), Offset(0), &[entry(1, 0, 5)]).unwrap()
-        });
-        assert_eq!(restored, Outcome::Done(true));
-        assert_eq!(disk.durable(path), Some(encode(&[entry(1, 0, 5)])));
+        let (path, entries) = (Path::new(PATH), [entry(1, 0, 5)]);
+        for is_start in [true, false] {
+            let disk = made(&[]);
+            let grown = live(&disk, 0, None, |_| {
+                let file = File::open(path, OpenMode::ReadWrite).unwrap();
+                file.write_all_at(&encode(&entries), 0).unwrap();
+            });
+            assert_eq!(grown, Outcome::Done(()));
+            let restored = live(&disk, 0, None, |dir| match is_start {
+                true => restore(dir, Offset(0), Offset(0), &entries).unwrap(),
+                false => TransactionIndexes::default()
+                    .replace(dir, Offset(0), &entries)
+                    .is_ok(),
+            });
+            assert_eq!(restored, Outcome::Done(true));
+            assert_eq!(disk.durable(path), Some(encode(&entries)));
+        }
     }
 
     #[test]

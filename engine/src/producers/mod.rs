@@ -14,7 +14,7 @@ mod transaction_indexes;
 pub use states::{ProducerBatch, ProducerEntry, ProducerError, ProducerStates};
 
 pub(crate) use producer_snapshot::SnapshotError;
-pub(crate) use replay::Replay;
+pub(crate) use replay::ProducerReplay;
 pub(crate) use scan::{ProducerScan, read_snapshot};
 pub(crate) use snapshots::Snapshots;
 pub(crate) use states::Verdict;

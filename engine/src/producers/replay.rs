@@ -11,7 +11,7 @@ use crate::format::{AbortedTransaction, ScanError};
 use crate::segment::Found;
 use types::Offset;
 
-pub(crate) struct Replay {
+pub(crate) struct ProducerReplay {
     /// The state after the last of `segments`.
     pub(crate) states: ProducerStates,
     pub(crate) segments: Vec<ReplayedSegment>,
@@ -28,10 +28,10 @@ pub(crate) struct ReplayedSegment {
     pub(crate) snapshot: Option<(Offset, Vec<u8>)>,
 }
 
-impl Replay {
+impl ProducerReplay {
     /// `states` end where a segment begins.
-    pub(crate) fn new(states: ProducerStates, markers: BTreeMap<Offset, Bytes>) -> Replay {
-        Replay {
+    pub(crate) fn new(states: ProducerStates, markers: BTreeMap<Offset, Bytes>) -> ProducerReplay {
+        ProducerReplay {
             states,
             segments: Vec::new(),
             markers,
@@ -71,7 +71,7 @@ impl Replay {
     ) -> Result<(), ScanError> {
         if let Some(active) = scan.segments().last() {
             let mut replayed = self.read(scan, active)?;
-            let aborted = unwritten.filter_map(|batch| scan.note_unwritten(batch, &mut self.states));
+            let aborted = unwritten.filter_map(|batch| scan.note_in_memory(batch, &mut self.states));
             replayed.aborted.extend(aborted);
             self.segments.push(replayed);
         }
@@ -94,7 +94,7 @@ impl Replay {
 
     fn note_markers(&mut self, scan: &ProducerScan, below: Offset, aborted: &mut Vec<AbortedTransaction>) {
         while let Some(marker) = self.markers.first_entry().filter(|marker| *marker.key() < below) {
-            aborted.extend(scan.note_unwritten(&marker.remove(), &mut self.states));
+            aborted.extend(scan.note_in_memory(&marker.remove(), &mut self.states));
         }
     }
 }

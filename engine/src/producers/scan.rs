@@ -109,7 +109,7 @@ impl ProducerScan {
         aborted.extend(
             unwritten
                 .iter()
-                .filter_map(|batch| self.note_unwritten(batch, &mut states)),
+                .filter_map(|batch| self.note_in_memory(batch, &mut states)),
         );
         Ok(Some(aborted))
     }
@@ -228,7 +228,7 @@ impl ProducerScan {
     }
 
     /// Like [`Self::note`], for a batch in memory.
-    pub(super) fn note_unwritten(
+    pub(super) fn note_in_memory(
         &self,
         bytes: &[u8],
         states: &mut ProducerStates,

@@ -45,15 +45,14 @@ impl TransactionIndexes {
         self.0.retain(|base_offset, _| is_kept(*base_offset));
     }
 
-    /// Makes these the entries of a segment's index, on stable storage.
+    /// Makes these the entries of a segment's index, on stable storage. An index that looks right may be only in the page cache.
     pub(crate) fn replace(
         &mut self,
         dir: &Path,
         base_offset: Offset,
         entries: &[AbortedTransaction],
     ) -> io::Result<()> {
-        let stored = read_or_empty(&FileKind::TransactionIndex.path(dir, base_offset))?;
-        if stored != transaction_index::encode(entries) {
+        if self.contains(base_offset) || !entries.is_empty() {
             self.0.insert(base_offset, Summary::default());
             index_repair::restore(dir, base_offset, Offset::ZERO, entries)?;
         }

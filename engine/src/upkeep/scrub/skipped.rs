@@ -13,7 +13,7 @@ use reactor::{File, OpenMode, disk};
 use crate::format::{BadRange, FileKind, Quarantine, ScanError};
 use crate::log::{Log, State};
 use crate::planted::{self, Bug};
-use crate::producers::{ProducerScan, Replay};
+use crate::producers::{ProducerReplay, ProducerScan};
 use crate::segment::write_whole;
 use types::Offset;
 
@@ -30,14 +30,14 @@ impl Log {
         &self,
         base_offset: Offset,
         found: &Quarantine,
-    ) -> Result<Replay, ScanError> {
+    ) -> Result<ProducerReplay, ScanError> {
         let (truncations, segment_end) = {
             let state = self.state();
             (state.flush.truncations(), state.segments.end_of(base_offset))
         };
         let mut markers = self.lost_markers().await?.0;
         markers.retain(|offset, _| *offset >= segment_end || covers(found, *offset..offset.next()));
-        let mut replay = None::<Replay>;
+        let mut replay = None::<ProducerReplay>;
         loop {
             let (mut scan, end, snapshots, expiration_ms) = {
                 let state = self.state();
@@ -65,7 +65,7 @@ impl Log {
             let step = reactor::background(move || {
                 let mut replay = match replay {
                     Some(replay) => replay,
-                    None => Replay::new(scan.states_at(base_offset, &snapshots)?, markers),
+                    None => ProducerReplay::new(scan.states_at(base_offset, &snapshots)?, markers),
                 };
                 replay.read_closed(&scan, end, expiration_ms).map(|()| replay)
             });
@@ -129,7 +129,7 @@ impl State {
     pub(super) fn adopt_replay(
         &mut self,
         base_offset: Offset,
-        mut replay: Replay,
+        mut replay: ProducerReplay,
     ) -> Result<Adopted, ScanError> {
         let scan = ProducerScan::of(&self.segments, Offset(i64::MAX));
         replay.read_active(&scan, self.tail().unwritten(usize::MAX))?;
