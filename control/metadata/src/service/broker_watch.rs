@@ -228,24 +228,22 @@ impl BrokerWatch {
                 // A voter stores its resignation. That may block this thread, which then hears no verdict.
                 session.health().set_impairment(Some(Impairment::DiskStalled));
                 self.state.log().resign(epoch).await;
-            } else if let MetaLog::Quorum(log) = self.state.log()
-                && let Some(successor) = self.successor_if_isolated()
-            {
-                tracing::warn!(
-                    epoch = epoch.0,
-                    successor = successor.0,
-                    "brokers reach another controller, but not this one; resigning. Check the firewall and the address of its listener"
-                );
-                log.resign_for(epoch, successor);
-            } else if let MetaLog::Quorum(log) = self.state.log()
-                && let Some(successor) = self.successor_if_unproven()
-            {
-                tracing::info!(
-                    epoch = epoch.0,
-                    successor = successor.0,
-                    "resigning, so that another voter decides whether this node's last process has ended"
-                );
-                log.resign_for(epoch, successor);
+            } else if let MetaLog::Quorum(log) = self.state.log() {
+                if let Some(successor) = self.successor_if_isolated() {
+                    tracing::warn!(
+                        epoch = epoch.0,
+                        successor = successor.0,
+                        "brokers reach another controller, but not this one; resigning. Check the firewall and the address of its listener"
+                    );
+                    log.resign_for(epoch, successor);
+                } else if let Some(successor) = self.successor_if_unproven() {
+                    tracing::info!(
+                        epoch = epoch.0,
+                        successor = successor.0,
+                        "resigning, so that another voter decides whether this node's last process has ended"
+                    );
+                    log.resign_for(epoch, successor);
+                }
             }
         }
     }
