@@ -34,7 +34,7 @@ pub fn rounds(options: &Options, row: Row, count: usize) -> Duration {
     let each_broker = match row {
         Row::Retention => 4.0 * scale.kept_bytes as f64 / FILL_BYTES_PER_S,
         Row::Spread1000x2 => f64::from(scale.partitions) / 70.0,
-        _ => 2.0 * scale.turn_warm.as_secs_f64(),
+        _ => 2.0 * scale.turn.as_secs_f64(),
     };
     round(options, row) * count as u32
         + Duration::from_secs_f64(each_broker * options.contenders.len() as f64)

@@ -3,7 +3,7 @@
 use super::broker::Contender;
 use super::case::Case;
 
-/// Units that the summary looks for.
+/// The units of figures, as the reports and the matrix spell them.
 pub const RATE: &str = "MB/s";
 pub const SUM: &str = "MB/s with the producers'";
 pub const CPU: &str = "CPU s/GB";
