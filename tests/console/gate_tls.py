@@ -46,7 +46,6 @@ def make_certificates(folder):
 def certificates(t, folder, https):
     def showing(broker, name=None):
         tls = ssl.create_default_context(cafile=folder / "ca.pem")
-        tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
         if name:
             tls.load_cert_chain(folder / f"{name}-both.pem")
         return Web(broker, tls=tls)

@@ -26,7 +26,6 @@ class SecuredKafka(Broker):
         super().await_ready(marker)
         host, port = self.secure.split(":")
         context = ssl.create_default_context(cafile=self.home / "ca.pem")
-        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         with socket.create_connection((host, int(port)), timeout=READY_SECONDS) as plain:
             context.wrap_socket(plain, server_hostname=host).close()
         return self

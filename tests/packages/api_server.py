@@ -59,7 +59,6 @@ class ApiServer:
 
     def _ask(self, method, path, body=None, kind="application/json"):
         trust = ssl.create_default_context(cafile=self.home / "ca.pem")
-        trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # the authority of the tests names no key usage
         with contextlib.closing(http.client.HTTPSConnection("127.0.0.1", self.port, timeout=TIMEOUT_SECONDS, context=trust)) as connection:
             connection.request(method, path, body, {"Authorization": f"Bearer {self.token}", "Content-Type": kind})
             answer = connection.getresponse()

@@ -41,7 +41,6 @@ def run(t):
 
         def showing(certificate=None):
             tls = ssl.create_default_context(cafile=folder / "ca.pem")
-            tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
             if certificate:
                 tls.load_cert_chain(folder / f"{certificate}-both.pem")
             return Registry(broker.registry.port, tls=tls)

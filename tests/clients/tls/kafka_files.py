@@ -47,7 +47,6 @@ def kafka_files(t):
 
         with t.case("a stranger gets no proof of the cluster's secret"):
             tls = ssl.create_default_context(cafile=made.folder / "ca.pem")
-            tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
             for port in [replication[0], nodes[0].controller_port]:
                 assert first_answer(tls, port, version=0) == b"", "the proof of earlier releases is open in a new cluster"
                 assert len(first_answer(tls, port, version=1)) == 8 + len(NONCE), "more than a nonce"
