@@ -18,20 +18,18 @@ pub fn virtual_environment(name: &str, folders: &[&str]) -> Done {
     let requirements: Vec<PathBuf> = folders.iter().map(file_in).collect();
     let home = shell::cache().join(name);
     once(name, &requirements, &home.join("bin/python"), || {
-        // A build of this one from source would use the librdkafka of the system.
-        with_system_python(&home, &["--only-binary=confluent-kafka"], &requirements)
+        with_system_python(&home, &[], &requirements)
     })
 }
 
 /// Like [`virtual_environment`], but a release without a wheel for the system's Python gets an older Python.
 pub fn old_client(folder: &str, packages: &[&str], requirements: &[PathBuf]) -> Done {
     let home = shell::cache().join(folder);
-    let arguments = [&["--only-binary=:all:"], packages].concat();
-    let install = || match with_system_python(&home, &arguments, requirements) {
+    let install = || match with_system_python(&home, packages, requirements) {
         Err(why) if why.contains(NO_WHEEL) => {
             fs::remove_dir_all(&home).map_err(|why| format!("{}: {why}", home.display()))?;
             servers::conda_forge(folder, &[OLD_PYTHON, "pip"])?;
-            pip(&home, &arguments, requirements)
+            pip(&home, packages, requirements)
         }
         done => done,
     };
@@ -43,23 +41,24 @@ pub fn old_client(folder: &str, packages: &[&str], requirements: &[PathBuf]) -> 
     )
 }
 
-fn with_system_python(home: &Path, arguments: &[&str], requirements: &[PathBuf]) -> Done {
+fn with_system_python(home: &Path, packages: &[&str], requirements: &[PathBuf]) -> Done {
     shell::run(
         shell::program("python3")
             .args(["-m", "venv", "--clear"])
             .arg(home),
     )?;
-    pip(home, arguments, requirements)
+    pip(home, packages, requirements)
 }
 
-fn pip(home: &Path, arguments: &[&str], requirements: &[PathBuf]) -> Done {
+fn pip(home: &Path, packages: &[&str], requirements: &[PathBuf]) -> Done {
     let mut pip = shell::program(home.join("bin/python"));
     pip.args(["-m", "pip", "install", "--quiet", "--no-compile"]);
-    pip.arg("--disable-pip-version-check");
+    // A build of confluent-kafka would use the system's librdkafka. Other packages may be built: lz4 has no wheel for Python 3.15.
+    pip.args(["--disable-pip-version-check", "--only-binary=confluent-kafka"]);
     for file in requirements {
         pip.arg("-r").arg(file);
     }
-    shell::output(pip.args(arguments)).map(drop)
+    shell::output(pip.args(packages)).map(drop)
 }
 
 /// Installs the dependencies of a folder's package.json into `.cache/NAME`.
