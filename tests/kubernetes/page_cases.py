@@ -43,7 +43,7 @@ def commands(t, release, layout):
         names = {f"{before}ringlog-{at}": f"{before}{voter}-{at}" for before in " /" for at in range(3)}
         names |= {f"{at}@ringlog-{at}.ringlog.": f"{9000 + at}@{voter}-{at}.{voter}." for at in range(3) if release.has_controllers}
         release.run(f"kubectl delete pvc data-{voter}-1 data-{voter}-2 --wait=false")
-        release.run(f"kubectl delete pod {voter}-1 {voter}-2 --grace-period=1")
+        release.run(f"echo {voter}-1 {voter}-2 | xargs -n1 -P0 kubectl delete pod --grace-period=1")
         for block in ["rebuild", "add-voters"]:
             release.paste(block, **names)
         check_records()

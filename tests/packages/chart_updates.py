@@ -99,7 +99,7 @@ def run(t, server, chart):
         for ordinal in ALL:
             release.report(ordinal, ordinal != 0)
         said = release.refusal("podLabels.round=first")
-        assert "these are not ready: ringlog-0." in said and "--namespace depot delete pod ringlog-0\n" in said, said
+        assert "these are not ready: ringlog-0." in said and "--namespace depot delete pod --wait=false ringlog-0\n" in said, said
         assert release.uids() == before
         release.report(0, True)
         release.helm("upgrade", "podLabels.round=first", "admissionPolicy=true")

@@ -140,7 +140,7 @@
 {{- if and (eq $hasTls (empty $.Values.tls.secretName)) (or (gt $replicas 1) ($.Values.controllers).enabled) (not $hasExtraTls) }}
 {{- fail (join "\n" (list
   "tls.secretName switches TLS on or off, and brokers with TLS cannot reach those without. Upgrade with --set updateStrategy=OnDelete, and restart all of them at once:"
-  (printf "  kubectl --namespace %s delete pods --grace-period=15 --selector 'app.kubernetes.io/instance=%s,app.kubernetes.io/name in (ringlog,ringlog-controller)'" $.Release.Namespace $.Release.Name)
+  (printf "  kubectl --namespace %s delete pods --wait=false --grace-period=15 --selector 'app.kubernetes.io/instance=%s,app.kubernetes.io/name in (ringlog,ringlog-controller)'" $.Release.Namespace $.Release.Name)
   "When they are ready, upgrade with --set updateStrategy=RollingUpdate."
 )) }}
 {{- end }}
@@ -153,7 +153,7 @@
 {{- fail (join "\n" (list
   (printf "this upgrade restarts the brokers, and would stop another one while these are not ready: %s. Repeat it when they are ready." (join ", " $down))
   "If they need the upgrade to recover, run it with --set updateStrategy=OnDelete, and replace them first:"
-  (printf "  kubectl --namespace %s delete pod %s" $.Release.Namespace (join " " $down))
+  (printf "  kubectl --namespace %s delete pod --wait=false %s" $.Release.Namespace (join " " $down))
   "When they are ready, upgrade with --set updateStrategy=RollingUpdate."
 )) }}
 {{- end }}
