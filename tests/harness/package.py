@@ -8,6 +8,6 @@ from suite import ROOT, command
 XTASK = os.environ.get("RINGLOG_TEST_XTASK", RINGLOG.with_name("xtask"))
 
 
-def package(out, *wrapper):
+def package(out, *wrapper, program=RINGLOG):
     """As `cargo xtask package`, which would wait for the lock of a build that runs beside the suites."""
-    command([*wrapper, "env", f"CARGO_MANIFEST_DIR={ROOT / 'xtask'}", XTASK, "package", "--binary", RINGLOG, "--out", out], timeout=900)
+    command([*wrapper, "env", f"CARGO_MANIFEST_DIR={ROOT / 'xtask'}", XTASK, "package", "--binary", program, "--out", out], timeout=900)

@@ -5,9 +5,9 @@ import re
 
 from release import CHART, REPOSITORY, SECURED, Release, is_ready
 from suite import ROOT, command, wait_until
+from upgrade import LAST_RELEASE
 from writers import writing
 
-LAST_RELEASE = "a81a2aaf"
 BROKERS = ["ringlog-2", "ringlog-1", "ringlog-0"]
 
 
@@ -46,7 +46,7 @@ def operations(t, lab, page):
 
 
 def upgrade(t, lab, page):
-    with t.case("a release of the last chart is upgraded with its values"), Release(lab, page, "depot", {}) as release:
+    with t.case("a release of the last chart and image is upgraded with its values"), Release(lab, page, "depot", {}) as release:
         command(["bash", "-ec", 'git -C "$0" archive "$1" deploy/helm | tar -xC "$2"', ROOT, LAST_RELEASE, release.folder])
         release.run(f"helm install ringlog depot/{CHART} --values depot/values.json --set image.repository={REPOSITORY}")
         release.await_ready()

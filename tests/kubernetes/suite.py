@@ -18,11 +18,13 @@ from manual import marked_blocks
 from package import package
 from suite import ROOT, TARGET, Skip, command
 
-sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
+# after the harness, which also has a suite.py
+sys.path.extend(str(ROOT / "tests" / folder) for folder in ["kubernetes", "released"])
 import page_cases
 import routine_cases
 from lab import Lab
 from release import REPOSITORY
+from upgrade import last_program
 
 PARTS = {"operations": routine_cases.operations, "upgrade": routine_cases.upgrade, "failures": routine_cases.failures,
          **{layout: functools.partial(page_cases.run, layout=layout) for layout in page_cases.LAYOUTS}}
@@ -36,6 +38,7 @@ def run(t):
             raise Skip("it runs ringlog's image")
         return
     parts = [PARTS[name] for name in os.environ.get("RINGLOG_TEST_PART", ",".join(PARTS)).split(",")]
+    programs = [RINGLOG, last_program()] if routine_cases.upgrade in parts else [RINGLOG]
     os.umask(0o022)  # the brokers run as other users
     page = marked_blocks((ROOT / "docs/start/kubernetes.md").read_text())
     with tempfile.TemporaryDirectory(prefix="ringlog-test-kubernetes-") as folder, contextlib.ExitStack() as stack:
@@ -44,10 +47,11 @@ def run(t):
         lab = stack.enter_context(contextlib.closing(Lab(home))).ready()
         # The manual's commands find the files where a checkout has them, and the image under its name in a registry.
         shutil.copytree(ROOT / "deploy/helm", lab.files / "deploy/helm")
-        package(lab.files / "packages")
-        version = command([RINGLOG, "--version"])[1].split()[1]
         images = "ctr --namespace k8s.io images"
-        lab.run(f"{images} import packages/*.oci.tar; {images} tag localhost/ringlog:{version} {REPOSITORY}:{version}")
+        for program in programs:
+            version = command([program, "--version"])[1].split()[1]
+            package(lab.files / version, program=program)
+            lab.run(f"{images} import {version}/*.oci.tar; {images} tag localhost/ringlog:{version} {REPOSITORY}:{version}")
         with ThreadPoolExecutor(PARTS_AT_ONCE) as pool:
             for running in [pool.submit(part, t, lab, page) for part in parts]:
                 running.result()

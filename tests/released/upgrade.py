@@ -96,6 +96,10 @@ def build(release):
     return program
 
 
+def last_program():
+    return Path(os.environ[VARIABLE]) if VARIABLE in os.environ else build(LAST_RELEASE)
+
+
 class StartsFromFile:
     """A broker that gets all its settings from server.properties, so that its program can be exchanged."""
 

@@ -33,7 +33,7 @@ class Story(ExitStack):
     def __init__(self, t):
         super().__init__()
         self.t, self.sites, self.runs, self.versions = t, [], [], 0
-        self.release = Path(os.environ[upgrade.VARIABLE]) if upgrade.VARIABLE in os.environ else upgrade.build(upgrade.LAST_RELEASE)
+        self.release = upgrade.last_program()
         self.folder = Path(self.enter_context(tempfile.TemporaryDirectory(prefix="ringlog-test-story-")))
         self.bucket = self.enter_context(Store()).fresh_folder("bucket")
         self.security, self.client = security(self.folder)
