@@ -4,7 +4,7 @@ import itertools
 import random
 import re
 import time
-from collections import Counter
+from collections import Counter, defaultdict
 
 from accepted import accepting
 from brokers import ADMIN, GUEST
@@ -40,6 +40,7 @@ class Oracle:
         self.sides = [kafka, ringlog]
         self.numbers = itertools.count(1)
         self.compared = Counter()  # by API and version
+        self.used_versions = defaultdict(Counter)  # by part, then by API and version
         self.accepted = Counter()  # by entry
         self.advertised = {ringlog.codec.apis[api["api_key"]]: range(api["min_version"], api["max_version"] + 1)
                            for api in ringlog.ask("ApiVersions", 0)["api_keys"]}

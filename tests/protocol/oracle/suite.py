@@ -6,9 +6,9 @@ the suite, unless accepted.py ties it to a row of docs/reference/compatibility.m
 RINGLOG_TEST_PART chooses parts, such as `classic_groups,transactions`. RINGLOG_TEST_ROUNDS sets the number of sequences in each part.
 """
 
+import itertools
 import os
 import sys
-from collections import Counter
 from contextlib import closing
 from pathlib import Path
 
@@ -56,22 +56,28 @@ def run(t):
         names = chosen(t, list(PARTS), [])
         for name in names:
             with t.case(f"{name}: the answers are Kafka's"):
-                compare(oracle, name)
+                compare(oracle, name, range(ROUNDS))
         t.note(f"seed {SEED}: {oracle.compared.total()} answers compared, in {len(oracle.compared)} versions of APIs")
         if names == list(PARTS):
             with t.case("every advertised version was compared"):
-                missed = [f"{api} v{version}" for api, versions in oracle.advertised.items() for version in versions
-                          if not oracle.compared[api, version]]
-                assert not missed, ", ".join(missed)
+                # Some seeds send a rare request too seldom for all its versions.
+                for number, name in itertools.product(range(ROUNDS, 2 * ROUNDS), names):
+                    if missed(oracle):
+                        compare(oracle, name, [number])
+                assert not missed(oracle), ", ".join(missed(oracle))
         for what, (api, field, plant) in PLANTED.items():
             with t.case(f"the comparison finds {what}"):
                 assert (api, field) in differences_with(oracle, api, plant), f"it reports nothing about {field} of {api}"
 
 
-def compare(oracle, part):
-    used_versions, reports = Counter(), {}
-    for number in range(ROUNDS):
-        sequence = Sequence(oracle, f"{SEED} {part} {number}", used_versions)
+def missed(oracle):
+    return [f"{api} v{version}" for api, versions in oracle.advertised.items() for version in versions if not oracle.compared[api, version]]
+
+
+def compare(oracle, part, numbers):
+    reports = {}
+    for number in numbers:
+        sequence = Sequence(oracle, f"{SEED} {part} {number}", oracle.used_versions[part])
         sequence.run(PARTS[part])
         for difference in sequence.differences:
             request = difference.request
