@@ -1,6 +1,7 @@
 """Runs the packaged image and the Helm chart on a real Kubernetes node.
 
-RINGLOG_TEST_PART selects parts, such as `operations,dedicated`.
+RINGLOG_TEST_PART selects parts, such as `operations,dedicated`. The part `upgrade` first builds the last release, unless
+RINGLOG_TEST_RELEASE names its program.
 """
 
 import contextlib

@@ -50,7 +50,7 @@ CLUSTERS = {
 def released_programs(t):
     """Yields the name and the program of each release that this run upgrades from."""
     if VARIABLE in os.environ:
-        yield LAST_RELEASE, Path(os.environ[VARIABLE])
+        yield LAST_RELEASE, last_program()
     elif t.pace != "quick":
         for release in CLUSTERS:
             yield release, build(release)
