@@ -13,9 +13,9 @@ const SEAWEEDFS_MODULE: &str = "github.com/seaweedfs/seaweedfs@v0.0.0-2026110900
 const MINIO_PACKAGE: &str = "minio-server=2025.01.20.14.49.07";
 
 const RUST_PACKAGES: [&str; 3] = [
-    "rust=1.94.0",
-    "rust-std-x86_64-unknown-linux-gnu=1.94.0",
-    "rust-std-aarch64-unknown-linux-gnu=1.94.0",
+    "rust=1.96.0",
+    "rust-std-x86_64-unknown-linux-gnu=1.96.0",
+    "rust-src=1.96.0",
 ];
 
 pub const PROMETHEUS_PROGRAMS: [&str; 2] = ["prometheus", "promtool"];
@@ -98,7 +98,7 @@ pub fn rust_for_arm64() -> Done {
     once(
         "rust-arm64",
         &[],
-        &shell::cache().join("rust-arm64/bin/rustc"),
+        &shell::cache().join("rust-arm64/lib/rustlib/src"),
         || conda_forge("rust-arm64", &[&["--no-deps"], &RUST_PACKAGES[..]].concat()),
     )
 }

@@ -43,6 +43,9 @@ fn package() -> Done {
         install::require(&["rust-arm64"])?;
         let programs = shell::cache().join("rust-arm64/bin");
         package
+            // conda-forge's standard library for ARM64 is too old for our dependencies, so cargo compiles one, with an unstable flag.
+            .env("RUSTC_BOOTSTRAP", "1")
+            .env("CARGO_UNSTABLE_BUILD_STD", "std")
             .env(build::IGNORE_RUST_VERSION, "1")
             .env("CARGO", programs.join("cargo"))
             .env("RUSTC", programs.join("rustc"));
