@@ -10,7 +10,7 @@ use ringlog::serve::ServeError;
 use crate::error::CommandError;
 use crate::setting_sources::SettingSources;
 
-#[derive(Debug, Default, Args)]
+#[derive(Debug, Args)]
 pub struct StoppedBroker {
     /// The broker's server.properties, if it has one.
     #[arg(long, value_name = "FILE")]

@@ -4,5 +4,6 @@ mod broker;
 mod commands;
 mod crashes;
 mod ptrace;
+mod rebuild_quorum;
 mod waiting;
 mod watchdog_end;
