@@ -61,6 +61,10 @@ fn pip(home: &Path, packages: &[&str], requirements: &[PathBuf]) -> Done {
     shell::output(pip.args(packages)).map(drop)
 }
 
+/// A package.json pins only direct dependencies. This date pins the others, so a new release cannot break an old commit. Move it
+/// when you pin a later version.
+const NPM_CUTOFF: &str = "--before=2027-01-07";
+
 /// Installs the dependencies of a folder's package.json into `.cache/NAME`.
 pub fn node_modules(name: &str, folder: &str) -> Done {
     let manifest = &shell::root().join(folder).join("package.json");
@@ -75,10 +79,11 @@ pub fn node_modules(name: &str, folder: &str) -> Done {
             let mut npm = shell::program("npm");
             npm.current_dir(&home).args([
                 "install",
+                NPM_CUTOFF,
                 "--no-package-lock",
                 "--no-audit",
                 "--no-fund",
-                "--silent",
+                "--loglevel=error",
             ]);
             shell::run(&mut npm)
         },
