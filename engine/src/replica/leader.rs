@@ -97,16 +97,6 @@ pub enum LeaderAction {
     AlterIsr(AlterIsr),
 }
 
-/// Why the controller did not change the ISR.
-#[derive(Copy, Clone, Debug, PartialEq, Eq)]
-pub enum AlterRefusal {
-    /// The controller has a newer state of the partition, or no such partition. The change may have been made. New
-    /// metadata will show it.
-    Stale,
-    /// A new member may not join now. The change was not made.
-    Ineligible,
-}
-
 /// The progress of one follower.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub struct FollowerView {
@@ -474,18 +464,11 @@ impl Leader {
             .min()
     }
 
-    /// The controller rejected the change that was requested in `partition_epoch`.
-    pub fn handle_refused(&mut self, now: Instant, partition_epoch: PartitionEpoch, why: AlterRefusal) {
-        if partition_epoch != self.state.partition_epoch {
-            return;
-        }
-        match why {
-            AlterRefusal::Ineligible => {
-                self.pending = None;
-                self.no_request_before = Some(now + ASK_AGAIN_AFTER);
-            }
-            // The change may already be made. Until new metadata arrives, the requested members count.
-            AlterRefusal::Stale => {}
+    /// The controller has found a member ineligible, and will never make the change that was requested in `partition_epoch`. Any other
+    /// rejection is no event: the change may have been made, so the requested members count until new metadata arrives.
+    pub fn handle_ineligible(&mut self, now: Instant, partition_epoch: PartitionEpoch) {
+        if partition_epoch == self.state.partition_epoch && self.pending.take().is_some() {
+            self.no_request_before = Some(now + ASK_AGAIN_AFTER);
         }
     }
 

@@ -30,8 +30,8 @@ pub use follower::{
 };
 pub use growth::Growth;
 pub use leader::{
-    ASK_AGAIN_AFTER, AlterIsr, AlterRefusal, FollowerFetch, FollowerLag, FollowerView, Leader, LeaderAction,
-    LogEnds, PartitionState, Replica,
+    ASK_AGAIN_AFTER, AlterIsr, FollowerFetch, FollowerLag, FollowerView, Leader, LeaderAction, LogEnds,
+    PartitionState, Replica,
 };
 pub use stream::{Announced, Announcement, Sending, Window};
 pub use throttle::Throttle;

@@ -4,25 +4,34 @@
 //! requested members afterwards: see [`engine::replica::Leader`].
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use engine::replica::AlterIsr;
 use reactor::sync::Notify;
 use types::TopicIdPartition;
+
+/// A change that has to be sent.
+#[derive(Debug, PartialEq, Eq)]
+pub struct UnsentIsr {
+    pub key: TopicIdPartition,
+    pub change: AlterIsr,
+    pub is_repeated: bool,
+}
 
 /// At most one change per partition: a leader waits for the result before the next one.
 #[derive(Default)]
 pub struct IsrChanges {
     /// The changes that the controller may have made, or may still make.
     requested: RefCell<BTreeMap<TopicIdPartition, AlterIsr>>,
-    unsent: RefCell<BTreeSet<TopicIdPartition>>,
+    /// With [`UnsentIsr::is_repeated`].
+    unsent: RefCell<BTreeMap<TopicIdPartition, bool>>,
     added: Notify,
 }
 
 impl IsrChanges {
     pub fn want(&self, key: TopicIdPartition, change: AlterIsr) {
         self.requested.borrow_mut().insert(key, change);
-        self.send_again(key);
+        self.send(key, false);
     }
 
     pub fn requested(&self, key: &TopicIdPartition) -> Option<AlterIsr> {
@@ -35,17 +44,28 @@ impl IsrChanges {
     }
 
     /// Takes up to `max` changes to send.
-    pub fn take_unsent(&self, max: usize) -> Vec<(TopicIdPartition, AlterIsr)> {
+    pub fn take_unsent(&self, max: usize) -> Vec<UnsentIsr> {
         let mut unsent = self.unsent.borrow_mut();
         let keys = std::iter::from_fn(|| unsent.pop_first());
-        let changes = keys.filter_map(|key| Some((key, self.requested(&key)?)));
+        let changes = keys.filter_map(|(key, is_repeated)| {
+            let change = self.requested(&key)?;
+            Some(UnsentIsr {
+                key,
+                change,
+                is_repeated,
+            })
+        });
         changes.take(max).collect()
     }
 
     /// The controller gave no decision. The change stays as it is: with a later broker epoch, it would admit a follower that has restarted
     /// without its records.
     pub fn send_again(&self, key: TopicIdPartition) {
-        self.unsent.borrow_mut().insert(key);
+        self.send(key, true);
+    }
+
+    fn send(&self, key: TopicIdPartition, is_repeated: bool) {
+        self.unsent.borrow_mut().insert(key, is_repeated);
         self.added.notify_one();
     }
 
@@ -83,11 +103,16 @@ mod tests {
             partition_epoch: PartitionEpoch(epoch),
             isr: vec![(BrokerId(1), BrokerEpoch(7))],
         });
+        let unsent = |is_repeated| UnsentIsr {
+            key,
+            change: first.clone(),
+            is_repeated,
+        };
         changes.want(key, first.clone());
-        assert_eq!(changes.take_unsent(9), [(key, first.clone())]);
+        assert_eq!(changes.take_unsent(9), [unsent(false)]);
         assert_eq!(changes.take_unsent(9), []);
         changes.send_again(key);
-        assert_eq!(changes.take_unsent(9), [(key, first.clone())]);
+        assert_eq!(changes.take_unsent(9), [unsent(true)]);
 
         changes.want(key, second.clone());
         changes.withdraw(&key, &first);

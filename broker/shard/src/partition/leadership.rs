@@ -2,8 +2,8 @@
 
 use std::rc::Rc;
 
-use engine::replica::{AlterIsr, AlterRefusal, FollowerFetch, Leader, LeaderAction, LogEnds};
-use types::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, ProducerId};
+use engine::replica::{FollowerFetch, Leader, LeaderAction, LogEnds};
+use types::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionEpoch, ProducerId};
 
 use super::acknowledgements::Unacknowledged;
 use super::follower::Follower;
@@ -56,16 +56,10 @@ impl Partition {
         tracing::debug!(topic = %self.topic, partition = self.id.partition.0, leads, epoch = epoch.0, isr = ?facts.state.isr,
             high_watermark = %self.log.high_watermark(), end = %self.log.end_offset(), "new role");
         if leads && led && is_same_epoch {
+            // A log that was about to close has missed the controller's rejections.
+            self.notice_withdrawn_isr(facts.state.partition_epoch);
             let (now, ends) = (reactor::now(), self.ends());
-            // A log that was about to close has missed the controller's refusals.
-            let is_refused = self.isr_changes.requested(&self.id).is_none();
-            self.as_leader(|leader| {
-                let asked_in = leader.state().partition_epoch;
-                if is_refused && leader.has_pending_change() && asked_in == facts.state.partition_epoch {
-                    leader.handle_refused(now, asked_in, AlterRefusal::Ineligible);
-                }
-                leader.handle_state(now, ends, facts.state);
-            });
+            self.as_leader(|leader| leader.handle_state(now, ends, facts.state));
             return RoleChange::None;
         }
         if leads {
@@ -154,9 +148,10 @@ impl Partition {
         }
     }
 
-    pub fn isr_change_rejected(&self, change: &AlterIsr, why: AlterRefusal) {
-        if change.leader_epoch.0 == self.leader_epoch.get() {
-            self.as_leader(|leader| leader.handle_refused(reactor::now(), change.partition_epoch, why));
+    /// Tells the leader if the shard has withdrawn the ISR change that was requested in `partition_epoch`.
+    pub fn notice_withdrawn_isr(&self, partition_epoch: PartitionEpoch) {
+        if self.isr_changes.requested(&self.id).is_none() {
+            self.as_leader(|leader| leader.handle_ineligible(reactor::now(), partition_epoch));
         }
     }
 

@@ -31,7 +31,7 @@ pub mod whole_log;
 pub use acknowledgements::Unacknowledged;
 pub use append::Origin;
 pub use follower::Follower;
-pub use isr_changes::IsrChanges;
+pub use isr_changes::{IsrChanges, UnsentIsr};
 pub use leader_epoch::check_leader_epoch;
 pub use leadership::TooFewInSync;
 pub use marker::Marker;

@@ -4,11 +4,12 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use engine::replica::{ASK_AGAIN_AFTER, AlterIsr, AlterRefusal};
+use engine::replica::{ASK_AGAIN_AFTER, AlterIsr};
 use metadata::controller::{AlterPartition, AlterPartitionItem, AlteredPartition, Request, Response};
 use metadata::image::LeaderRecovery;
 use types::{Backoff, ErrorCode, TopicIdPartition};
 
+use crate::partition::UnsentIsr;
 use crate::shard::Shard;
 
 /// How long a request waits for more changes. A follower that comes back joins the ISR of all its partitions
@@ -39,7 +40,7 @@ pub(super) async fn run(shard: Rc<Shard>) {
                 continue;
             }
             reactor::sleep(backoff.next_delay()).await;
-            asked.iter().for_each(|(key, _)| changes.send_again(*key));
+            asked.iter().for_each(|unsent| changes.send_again(unsent.key));
         }
     }
 }
@@ -54,17 +55,22 @@ fn forget_decided(shard: &Shard) {
 }
 
 /// Returns whether the controller has answered.
-async fn ask(shard: &Rc<Shard>, asked: &[(TopicIdPartition, AlterIsr)]) -> bool {
+async fn ask(shard: &Rc<Shard>, asked: &[UnsentIsr]) -> bool {
     let Some(broker_epoch) = shard.node.session.broker_epoch() else {
         return false;
     };
-    let item = |(key, change): &(TopicIdPartition, AlterIsr)| AlterPartitionItem {
+    let item = |UnsentIsr {
+                    key,
+                    change,
+                    is_repeated,
+                }: &UnsentIsr| AlterPartitionItem {
         topic_id: key.topic_id,
         partition: key.partition,
         leader_epoch: change.leader_epoch,
         partition_epoch: change.partition_epoch,
         new_isr: change.isr.clone(),
         leader_recovery: LeaderRecovery::Recovered,
+        is_repeated: *is_repeated,
     };
     let request = AlterPartition {
         broker_id: shard.node.id,
@@ -87,41 +93,35 @@ async fn ask(shard: &Rc<Shard>, asked: &[(TopicIdPartition, AlterIsr)]) -> bool 
         }
     };
     // Accepted changes are in the image, which has reached the partitions before this response.
-    for (key, change) in asked {
+    for UnsentIsr { key, change, .. } in asked {
         let of_this =
             |answer: &&AlteredPartition| answer.topic_id == key.topic_id && answer.partition == key.partition;
-        let why = match altered.iter().find(of_this).map(|answer| &answer.result) {
-            Some(Ok(_)) => continue,
-            Some(Err(error)) => match error.code {
-                ErrorCode::IneligibleReplica => AlterRefusal::Ineligible,
-                ErrorCode::NotController => {
-                    shard.replication.isr_changes.send_again(*key);
-                    continue;
-                }
-                _ => AlterRefusal::Stale,
-            },
-            None => AlterRefusal::Stale,
+        let Some(Err(error)) = altered.iter().find(of_this).map(|answer| &answer.result) else {
+            continue;
         };
-        tracing::debug!(topic_id = %key.topic_id, partition = key.partition.0, ?why, ?change, "the controller rejected an ISR change");
-        refused(shard, key, change, why);
+        tracing::debug!(topic_id = %key.topic_id, partition = key.partition.0, code = ?error.code, ?change, "the controller rejected an ISR change");
+        match error.code {
+            ErrorCode::IneligibleReplica => withdraw(shard, *key, change),
+            ErrorCode::NotController => shard.replication.isr_changes.send_again(*key),
+            // The controller has a newer state of the partition, which the metadata will show.
+            _ => {}
+        }
     }
     true
 }
 
-fn refused(shard: &Rc<Shard>, key: &TopicIdPartition, change: &AlterIsr, why: AlterRefusal) {
-    if let Some(partition) = shard.partitions.opened(key) {
-        partition.isr_change_rejected(change, why);
+fn withdraw(shard: &Rc<Shard>, key: TopicIdPartition, change: &AlterIsr) {
+    shard.replication.isr_changes.withdraw(&key, change);
+    if let Some(partition) = shard.partitions.opened(&key) {
+        partition.notice_withdrawn_isr(change.partition_epoch);
     }
-    if why == AlterRefusal::Ineligible {
-        shard.replication.isr_changes.withdraw(key, change);
-        // Ask again later: on an idle partition, no fetch or other event would do so.
-        let (shard, key) = (shard.clone(), *key);
-        reactor::spawn(async move {
-            reactor::sleep(ASK_AGAIN_AFTER).await;
-            if let Some(partition) = shard.partitions.opened(&key) {
-                partition.check_follower_lag();
-            }
-        })
-        .detach();
-    }
+    // Ask again later: on an idle partition, no fetch or other event would do so.
+    let shard = shard.clone();
+    reactor::spawn(async move {
+        reactor::sleep(ASK_AGAIN_AFTER).await;
+        if let Some(partition) = shard.partitions.opened(&key) {
+            partition.check_follower_lag();
+        }
+    })
+    .detach();
 }

@@ -11,7 +11,7 @@ use super::producer_ids::check_broker_epoch;
 use super::request::{AlterPartition, AlterPartitionItem};
 use super::response::{AlteredPartition, PartitionState, Response};
 use crate::image::{ClusterImage, LeaderRecovery, PartitionImage};
-use crate::record::{LEADER_UNCHANGED, Record};
+use crate::record::{LEADER_UNCHANGED, PartitionChangeRecord, Record};
 use types::{BrokerId, ErrorCode, LeanCollect};
 
 impl Controller {
@@ -35,6 +35,11 @@ impl Controller {
                 } else {
                     Err(ApiError::of(ErrorCode::InvalidRequest))
                 };
+                let is_ineligible =
+                    matches!(&result, Err(error) if error.code == ErrorCode::IneligibleReplica);
+                if is_ineligible && item.is_repeated {
+                    records.push(next_partition_epoch(&item));
+                }
                 results.push(AlteredPartition {
                     topic_id,
                     partition,
@@ -47,6 +52,16 @@ impl Controller {
             })
         })
     }
+}
+
+/// A leader stops waiting for a member that is ineligible. An earlier copy of its request could arrive when the member is eligible again,
+/// and add it without the records that were committed meanwhile. This change makes that copy stale.
+fn next_partition_epoch(item: &AlterPartitionItem) -> Record {
+    Record::from(PartitionChangeRecord {
+        partition_id: item.partition,
+        topic_id: item.topic_id,
+        ..PartitionChangeRecord::default()
+    })
 }
 
 fn alter(

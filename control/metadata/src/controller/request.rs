@@ -254,6 +254,9 @@ pub struct AlterPartitionItem {
     /// rejoin on the strength of records that its previous process had (KIP-903). Epoch -1: not checked.
     pub new_isr: Vec<(BrokerId, BrokerEpoch)>,
     pub leader_recovery: LeaderRecovery,
+    /// The leader has sent this change before, and got no decision. That copy may still arrive.
+    #[serde(default)]
+    pub is_repeated: bool,
 }
 
 /// Replicas of a broker have lost records that they had fsynced.

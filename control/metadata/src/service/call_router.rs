@@ -396,7 +396,7 @@ fn left(until: Instant) -> Duration {
     until.saturating_since(reactor::now())
 }
 
-/// Whether the request is idempotent.
+/// Whether the request is idempotent. A leader repeats AlterPartition itself, because it must mark the repetition.
 fn can_be_repeated(request: &Request) -> bool {
     matches!(
         request,
@@ -404,7 +404,6 @@ fn can_be_repeated(request: &Request) -> bool {
             | Request::UnfenceBroker(_)
             | Request::BrokerHeartbeat(_)
             | Request::AssignDirectories(_)
-            | Request::AlterPartition(_)
             | Request::ReportDamage(_)
             | Request::ReportLogs(_)
             | Request::Mirror(_)

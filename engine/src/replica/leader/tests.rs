@@ -134,7 +134,7 @@ fn requested_isr_members_count_until_new_metadata() {
     leader.handle_durable(at(4), ends(20, 20));
     leader.handle_fetch(at(4), ends(20, 20), fetch(2, 20));
     assert_eq!(actions(&mut leader), "", "3 may be a member already");
-    leader.handle_refused(at(5), PartitionEpoch(0), AlterRefusal::Stale);
+    leader.handle_ineligible(at(5), PartitionEpoch(-1)); // of an earlier request
     leader.handle_fetch(at(5), ends(20, 20), fetch(2, 20));
     assert_eq!(actions(&mut leader), "");
     leader.handle_state(at(6), ends(20, 20), state(1, &[1, 2, 3]));
@@ -252,7 +252,7 @@ fn only_an_active_broker_with_its_current_epoch_joins_the_isr() {
     assert_eq!(actions(&mut leader), "");
     leader.handle_state(at(3), ends(0, 0), state(0, &[1]));
     assert_eq!(actions(&mut leader), "alter 0 1@101 2@102\n");
-    leader.handle_refused(at(4), PartitionEpoch(0), AlterRefusal::Ineligible);
+    leader.handle_ineligible(at(4), PartitionEpoch(0));
     leader.handle_fetch(at(4), ends(0, 0), fetch(2, 0));
     assert_eq!(actions(&mut leader), "", "not at once again");
     leader.handle_fetch(at(1000), ends(0, 0), fetch(2, 0));

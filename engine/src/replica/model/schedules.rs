@@ -4,7 +4,7 @@
 use super::streams::WINDOW_BYTES;
 use super::{BROKERS, Message, Role, World};
 use crate::planted::{Bug, assert_found};
-use crate::replica::leader::{ASK_AGAIN_AFTER, AlterRefusal};
+use crate::replica::leader::ASK_AGAIN_AFTER;
 
 /// Each schedule passes without its bug.
 #[test]
@@ -203,7 +203,7 @@ impl World {
             if let Message::Alter { from, change } = message
                 && let Role::Leader(leader) = &mut self.brokers[from].role
             {
-                leader.handle_refused(self.now, change.partition_epoch, AlterRefusal::Ineligible);
+                leader.handle_ineligible(self.now, change.partition_epoch);
             }
         }
         self.now += ASK_AGAIN_AFTER;

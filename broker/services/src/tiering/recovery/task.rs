@@ -105,6 +105,7 @@ impl Recoverer {
                 partition_epoch: partition.partition_epoch,
                 new_isr: vec![(node.id, broker_epoch)],
                 leader_recovery: LeaderRecovery::Recovered,
+                is_repeated: false,
             }],
         };
         let refusal = match self.shard.call_controller(Request::AlterPartition(request)).await {

@@ -145,6 +145,25 @@ fn late_copy_of_a_request_brings_no_replica_back_into_the_isr() {
 }
 
 #[test]
+fn late_copy_of_a_rejected_request_adds_no_replica() {
+    // Without the mark, the controller knows of no earlier copy, and writes no record.
+    for (is_repeated, isr) in [(true, &[1, 2][..]), (false, &[1, 2, 3])] {
+        let mut cluster = cluster();
+        cluster.set_isr("t", 0, &[1, 2]);
+        let delayed = cluster.ask_isr("t", 0, &[1, 2, 3]);
+        let mut second = delayed.clone();
+        second.partitions[0].is_repeated = is_repeated;
+        cluster.kill(3);
+        let result = cluster.alter_partition(second).map_err(|error| error.code);
+        assert_eq!(result, Err(ErrorCode::IneligibleReplica));
+        // The leader now commits records without broker 3, which returns in the same broker epoch.
+        cluster.pass(100, &[1, 2, 3]);
+        assert_eq!(cluster.alter_partition(delayed).is_err(), is_repeated);
+        assert_eq!(cluster.shape("t", 0).1, isr, "{ELECTABLE}");
+    }
+}
+
+#[test]
 fn each_planted_bug_fails_its_schedule() {
     use engine::planted::{Bug, assert_found};
     for bug in Bug::OF_CONTROLLER_SCHEDULES {

@@ -202,6 +202,7 @@ impl Cluster {
                 partition_epoch: state.partition_epoch,
                 new_isr: isr.iter().map(|id| (BrokerId(*id), self.epoch(*id))).collect(),
                 leader_recovery: LeaderRecovery::Recovered,
+                is_repeated: false,
             }],
         }
     }

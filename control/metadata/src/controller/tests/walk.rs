@@ -259,6 +259,7 @@ impl Walk {
                 partition_epoch: view.partition_epoch,
                 new_isr: isr.iter().map(|id| (BrokerId(*id), epoch_of(*id))).collect(),
                 leader_recovery: LeaderRecovery::Recovered,
+                is_repeated: false,
             }],
         };
         let result = self.cluster.alter_partition(request);
