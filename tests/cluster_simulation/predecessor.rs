@@ -8,7 +8,7 @@ use reactor::Chance;
 use reactor::sim::seeds::Violation;
 
 use crate::access::pause;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Ways};
 use crate::damage::{Backup, Kind, Replica};
 use crate::plan::Plan;
 use crate::scenario::Scenario;
@@ -30,6 +30,7 @@ pub struct Predecessor;
 impl Scenario for Predecessor {
     const SEEDS: u64 = 3;
     const NAME: &'static str = "predecessor";
+    const MOVES_LOGS: bool = true;
 
     fn plan(_: u64) -> Plan {
         Plan {
@@ -62,8 +63,7 @@ impl Scenario for Predecessor {
         replica.damage(Kind::OldDirectory, &backup, &mut Chance::new(seed));
         // While the others are silent, the registration waits. So the coordinator's timer fires before it.
         for other in (0..cluster.brokers.len()).filter(|other| *other != broker) {
-            let hosts = [broker, other].map(|index| cluster.brokers[index].host);
-            cluster.world.block(hosts[0], hosts[1]);
+            cluster.cut(broker, other, Ways::Out);
         }
         cluster.start_missing();
         steps::step(cluster, UNTIL_TIMER_FIRES)?;

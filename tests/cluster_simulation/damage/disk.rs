@@ -9,7 +9,7 @@ use reactor::sim::{Chance, HostId, SimDisk};
 use reactor::{File, OpenMode, disk};
 
 use super::episode::Kind;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, LOG_DIRS};
 use crate::replicas;
 
 const DATA: &str = "/data";
@@ -40,25 +40,27 @@ pub struct Backup(Vec<(PathBuf, Vec<u8>)>);
 
 impl Backup {
     pub fn of(disk: &SimDisk) -> Backup {
-        Backup::of_folders(disk, &[Path::new(DATA)])
+        Backup::of_folders(disk, None)
     }
 
     /// Also has the metadata log, which [`Backup::of`] leaves out.
     pub fn with_metadata(disk: &SimDisk) -> Backup {
-        Backup::of_folders(disk, &[Path::new(DATA), &Path::new(DATA).join(METADATA_LOG)])
+        Backup::of_folders(disk, Some(&Path::new(DATA).join(METADATA_LOG)))
     }
 
-    fn of_folders(disk: &SimDisk, folders: &[&Path]) -> Backup {
-        let files = folders.iter().flat_map(|folder| files_below(disk, folder));
+    fn of_folders(disk: &SimDisk, further: Option<&Path>) -> Backup {
+        let folders = LOG_DIRS.iter().map(Path::new).chain(further);
+        let files = folders.flat_map(|folder| files_below(disk, folder));
         let with_bytes = files.filter_map(|path| disk.cached(&path).map(|bytes| (path, bytes)));
         Backup(with_bytes.collect())
     }
 
-    /// Replaces the whole data directory of a stopped broker, including its metadata log.
+    /// Replaces all log directories of a stopped broker, including its metadata log.
     pub fn replace_directory(&self, cluster: &Cluster, broker: usize) {
-        let files = self.0.clone();
+        let (files, dirs) = (self.0.clone(), cluster.log_dirs());
         cluster.change_files(broker, move || {
-            disk::remove_dir_all(Path::new(DATA))?;
+            dirs.iter()
+                .try_for_each(|dir| disk::remove_dir_all(dir.as_ref()))?;
             write_files(&files)
         });
     }
@@ -111,7 +113,10 @@ impl Replica<'_> {
                 Some(self.flip(&path, frame, chance))
             }
             Kind::OldPartition => Some(self.restore(self.folder(), backup)),
-            Kind::OldDirectory => Some(self.restore(DATA.into(), backup)),
+            Kind::OldDirectory => {
+                let dirs = self.cluster.log_dirs().iter();
+                Some(Vec::from_iter(dirs.map(|dir| self.restore(dir.into(), backup))).join(", "))
+            }
         }
     }
 

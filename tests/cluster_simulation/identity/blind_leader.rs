@@ -26,6 +26,7 @@ pub struct BlindLeader;
 impl Scenario for BlindLeader {
     const SEEDS: u64 = 3;
     const NAME: &'static str = "blind-leader";
+    const MOVES_LOGS: bool = true;
 
     fn plan(_: u64) -> Plan {
         Plan::quiet(3, 1)
@@ -51,6 +52,7 @@ pub struct BlindBroker;
 impl Scenario for BlindBroker {
     const SEEDS: u64 = 3;
     const NAME: &'static str = "blind-broker";
+    const MOVES_LOGS: bool = true;
 
     fn plan(_: u64) -> Plan {
         Plan::quiet(3, 1)
@@ -93,6 +95,7 @@ impl Scenario for BlindBroker {
 }
 
 fn blind_victim(cluster: &Cluster) {
+    cluster.log_mover.set_active(true);
     cluster.at_store(|store| store.set_partitioned(VICTIM as i32 + 1, true));
 }
 

@@ -7,7 +7,7 @@ use reactor::disk;
 use reactor::sim::seeds::Violation;
 
 use super::steps::{A_WHILE, VICTIM, back_up, check_records, kill, restart_victim};
-use crate::cluster::{Broker, Cluster, LOG_DIRS};
+use crate::cluster::{Broker, Cluster};
 use crate::damage::Backup;
 use crate::invariants::ONE_PROCESS;
 use crate::plan::{Plan, StoreKind};
@@ -23,6 +23,7 @@ pub struct SecondProcess;
 impl Scenario for SecondProcess {
     const SEEDS: u64 = 3;
     const NAME: &'static str = "second-process";
+    const MOVES_LOGS: bool = true;
 
     fn plan(_: u64) -> Plan {
         Plan::quiet(3, 1)
@@ -37,6 +38,7 @@ impl Scenario for SecondProcess {
 
         let mut other = switch_to_copy(cluster, &backup);
         let original = other.process.expect("a started broker");
+        cluster.log_mover.set_active(true);
         // The copy cannot ask the original, so only the controller can tell them apart.
         cluster.world.block(cluster.brokers[VICTIM].host, other.host);
         for host in [other.advertised_host.clone(), COPY.to_owned()] {
@@ -55,7 +57,7 @@ impl Scenario for SecondProcess {
         let event = "a copy has started, and the original refuses new connections";
         expect_running(cluster, &other, [false, true], event)?;
         cluster.world.set_refuses(other.host, false);
-        cluster.world.heal();
+        cluster.reunite();
 
         cluster.world.pause(original);
         cluster.start(VICTIM);
@@ -84,6 +86,7 @@ pub struct ControllerCopy;
 impl Scenario for ControllerCopy {
     const SEEDS: u64 = 3;
     const NAME: &'static str = "controller-copy";
+    const MOVES_LOGS: bool = true;
 
     fn plan(_: u64) -> Plan {
         Plan {
@@ -99,6 +102,7 @@ impl Scenario for ControllerCopy {
         steps::make_topic(cluster)?;
         steps::check_writes(cluster)?;
         let backup = back_up(cluster);
+        cluster.log_mover.set_active(true);
         cluster.at_store(|store| (2..=3).for_each(|id| store.set_partitioned(id, true)));
 
         let mut original = switch_to_copy(cluster, &backup);
@@ -176,7 +180,10 @@ impl Scenario for VoterCopy {
 fn switch_to_copy(cluster: &mut Cluster, backup: &Backup) -> Broker {
     let mut other = Broker::new(&cluster.world, COPY.to_owned(), cluster.plan.shards);
     swap(&mut cluster.brokers[VICTIM], &mut other);
-    cluster.change_files(VICTIM, || disk::create_dir_all(LOG_DIRS[0].as_ref()));
+    let dirs = cluster.log_dirs();
+    cluster.change_files(VICTIM, move || {
+        dirs.iter().try_for_each(|dir| disk::create_dir_all(dir.as_ref()))
+    });
     backup.replace_directory(cluster, VICTIM);
     other
 }

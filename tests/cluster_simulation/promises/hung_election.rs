@@ -30,6 +30,7 @@ pub struct HungElection;
 impl Scenario for HungElection {
     const SEEDS: u64 = 12;
     const NAME: &'static str = "hung-election";
+    const MOVES_LOGS: bool = true;
 
     fn plan(seed: u64) -> Plan {
         Plan {

@@ -36,6 +36,7 @@ pub struct StoreMistakes;
 impl Scenario for StoreMistakes {
     const SEEDS: u64 = 48;
     const NAME: &'static str = "store-mistakes";
+    const MOVES_LOGS: bool = true;
     const CASES: &'static [&'static str] = &[
         "stores-behind-one-address",
         "wrong-voter",
