@@ -21,6 +21,8 @@ pub struct Listing {
     pub is_tiered: bool,
     /// Retention raises it before it removes a segment.
     pub named_start: Option<Offset>,
+    /// See [`crate::log::Log::is_start_vouched`].
+    pub is_start_vouched: bool,
     /// A batch ends at each base offset from this one on.
     pub seamless_from: Option<Offset>,
 }
@@ -42,6 +44,7 @@ impl Listing {
             }
         }
         listing.is_interrupted |= !flag_files.take_truncations().is_empty();
+        listing.is_start_vouched = listing.named_start.is_some() && flag_files.is_start_vouched();
         listing.seamless_from = flag_files.seamless_from();
         Ok(listing)
     }

@@ -146,9 +146,21 @@ impl Log {
         state.name_start(state.retained_start());
     }
 
-    /// Stores the log start from before the first segments have vanished, so that a start after a crash still misses them.
-    pub fn name_start(&self, start: Offset) {
-        self.state_mut().name_start(start);
+    /// Whether the stored log start proves, also after a crash, that the segments from there on must exist. Earlier releases leave it
+    /// behind: 0.3.0 in retention, and 0.7.0 when tiered storage ends.
+    pub fn is_start_vouched(&self) -> bool {
+        self.is_start_named() && self.state().integrity.flag_files.is_start_vouched()
+    }
+
+    /// Stores the log start for [`Log::is_start_vouched`]. If the first segments have vanished, pass their start, so that a start after
+    /// a crash still misses them.
+    pub fn vouch_for_start(&self, vanished_from: Option<Offset>) {
+        let state = &mut *self.state_mut();
+        let start = vanished_from.unwrap_or(state.retained_start());
+        state.name_start(start);
+        if state.durable_start.named >= Some(start) {
+            state.integrity.flag_files.note_start_vouched(&state.dir);
+        }
     }
 }
 

@@ -8,6 +8,7 @@
 //! | `N.index.swap`, no `N.log.swap` | compaction had not marked its result complete | remove; all originals exist |
 //! | `N.log.swap`, its indexes without suffix | the rename was interrupted; the log comes last | keep the new indexes |
 //! | `*.tmp` | a checkpoint file was being replaced | remove; the old file is valid |
+//! | `ringlog-start-vouched.tmp` | a flag file that only earlier releases must remove | keep |
 //!
 //! The originals are the segments that the result covers. Its indexes are `N.index`, `N.timeindex` and `N.txnindex`.
 //!
@@ -20,6 +21,7 @@ use std::path::Path;
 
 use reactor::{File, OpenMode, disk};
 
+use super::flag_files::START_VOUCHED;
 use crate::format::{FileKind, FileName, SCAN_BYTES, ScanError, Suffix, Window};
 use crate::planted::{self, Bug};
 use types::Offset;
@@ -51,7 +53,7 @@ pub(super) fn finish(dir: &Path) -> Result<Leftovers, ScanError> {
                     leftovers.removed += 1;
                 }
             },
-            None if entry.name.ends_with(".tmp") => {
+            None if entry.name.ends_with(".tmp") && entry.name != START_VOUCHED => {
                 disk::remove_if_present(&dir.join(&entry.name))?;
                 leftovers.removed += 1;
             }

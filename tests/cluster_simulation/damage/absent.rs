@@ -1,5 +1,5 @@
 //! The only replicas of a single broker lose files. Each stays offline until its files are back, or the operator gives its records up.
-//! Before that, crashes during retention and DeleteRecords must take none of them offline.
+//! Before that, crashes during retention and DeleteRecords must take none of them offline. Neither must a crash of an earlier release.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -83,6 +83,7 @@ impl Scenario for AbsentFiles {
             cluster.start_missing();
             steps::step(cluster, A_WHILE)?;
             cluster.world.power_cut(host);
+            shorten_as_old_release(cluster, NOTHING);
         }
         let moved = Vec::from_iter(DAMAGED.flat_map(|partition| victims(cluster, partition)));
         rename(cluster, &moved, |path| (path.to_owned(), aside(path)));
@@ -180,6 +181,22 @@ fn victims(cluster: &Cluster, partition: usize) -> Vec<PathBuf> {
         .iter()
         .filter(|name| bases.iter().any(|base| name.starts_with(base)));
     lost.map(|name| folder.join(name)).collect()
+}
+
+/// Leaves the files of 0.3.0 after its retention, and of 0.7.0 after the end of tiered storage, if they crash before their next checkpoint.
+/// Both have removed each `*.tmp` and the first segment, and have stored no new log start. The log is sound.
+fn shorten_as_old_release(cluster: &Cluster, partition: usize) {
+    let folder = replicas::folder(cluster, 0, partition);
+    let names = cluster.world.disk(cluster.brokers[0].host).names(&folder);
+    let first = names
+        .iter()
+        .find_map(|name| name.strip_suffix(".log"))
+        .expect("a segment");
+    let removed = names
+        .iter()
+        .filter(|name| name.starts_with(first) || name.ends_with(".tmp"));
+    let removed = Vec::from_iter(removed.map(|name| folder.join(name)));
+    rename(cluster, &removed, |path| (path.to_owned(), aside(path)));
 }
 
 /// A name that no broker knows.

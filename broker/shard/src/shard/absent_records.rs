@@ -6,7 +6,7 @@
 //! | missing | proof | why a sound log never looks like that |
 //! |---|---|---|
 //! | the folder, or all segments | a checkpoint has records of this topic id, and the metadata names this broker | a folder is synced before its first checkpoint. A log that starts over leaves a truncation note |
-//! | the first segments | the first one begins after the log start | the start is that of a clean stop, or the one that retention stores before it removes a segment |
+//! | the first segments | the first one begins after the log start | the start is that of a clean stop, or the one that retention stores before it removes a segment, unless an earlier release has opened the log since |
 //! | a segment in the middle | a gap at a boundary that was seamless | a roll leaves no gap, and a log that was ever compacted is not checked |
 //! | the last segments | the log ends below its synced offset, and recovery has found no damage | a truncation leaves a note. After damage there is nothing to put back, so that log continues |
 
@@ -55,16 +55,16 @@ pub(super) async fn find(
     // Kafka's checkpoint has no log start for most logs, and its retention stores none.
     let is_start_known = match last.state.clean {
         true => last.state.log_start.is_some(),
-        false => log.is_start_named(),
+        false => log.is_start_vouched(),
     };
     let is_first = |missing: &Range<Offset>| missing.end <= log.local_start_offset();
     let first = report.missing.clone().filter(is_first);
-    if let Some(first) = first.filter(|_| is_start_known) {
-        // The next start may follow a crash.
-        log.name_start(first.start);
-        return Some(first);
+    let first = first.filter(|_| is_start_known);
+    // The next start may follow a crash.
+    log.vouch_for_start(first.as_ref().map(|first| first.start));
+    if first.is_some() {
+        return first;
     }
-    log.name_retained_start();
 
     if !log.config().cleanup_policy.compact && log.cleaned_offset().is_none() {
         // Recovery has removed the index that showed this gap.

@@ -23,6 +23,8 @@ const TORN: &str = "ringlog-torn-tail";
 const SEAMLESS_FROM: &str = "ringlog-seamless-from-";
 const REFETCH: &str = "ringlog-refetch-";
 const SKIPPED: &str = "ringlog-skipped-";
+/// Releases up to 0.7.0 remove each `*.tmp` when they open a log. So the file exists only if none of them has removed a segment since.
+pub(super) const START_VOUCHED: &str = "ringlog-start-vouched.tmp";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct FlagFiles {
@@ -31,6 +33,8 @@ pub(crate) struct FlagFiles {
     purges: Vec<Purge>,
     /// A batch ends at each base offset from this one on.
     seamless_from: Option<Offset>,
+    /// No segment from the offset of `ringlog-log-start-*` on was removed on purpose.
+    is_start_vouched: bool,
     pub(super) truncations: TruncationNotes,
     is_torn: bool,
     refetch: Option<Range<Offset>>,
@@ -60,6 +64,7 @@ impl FlagFiles {
         match (name, name.strip_prefix(REFETCH).and_then(parse_offsets)) {
             (HAS_GAPS, _) => self.has_gaps = true,
             (TORN, _) => self.is_torn = true,
+            (START_VOUCHED, _) => self.is_start_vouched = true,
             (_, Some(offsets)) => self.refetch = Some(offsets),
             (_, None) => return self.truncations.read_name(name),
         }
@@ -83,6 +88,16 @@ impl FlagFiles {
         set_flag(dir, &format!("{SEAMLESS_FROM}{from}"), true);
         if let Some(before) = self.seamless_from.replace(from) {
             set_flag(dir, &format!("{SEAMLESS_FROM}{before}"), false);
+        }
+    }
+
+    pub(crate) fn is_start_vouched(&self) -> bool {
+        self.is_start_vouched
+    }
+
+    pub(crate) fn note_start_vouched(&mut self, dir: &Path) {
+        if !std::mem::replace(&mut self.is_start_vouched, true) {
+            set_flag(dir, START_VOUCHED, true);
         }
     }
 

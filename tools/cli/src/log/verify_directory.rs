@@ -195,7 +195,7 @@ impl Directories {
         let start = stored.max(listing.named_start).unwrap_or(Offset::ZERO);
         let is_start_known = stored.is_some()
             && !listing.is_tiered
-            && (self.stopped_cleanly.contains(&place.0) || listing.named_start.is_some());
+            && (self.stopped_cleanly.contains(&place.0) || listing.is_start_vouched);
         let first = segments.first().filter(|_| is_start_known);
         let is_compacted = self.offset(OffsetKind::Cleaned, place).is_some();
         let seamless_from = listing.seamless_from.filter(|_| !is_compacted);

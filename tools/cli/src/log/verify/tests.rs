@@ -318,7 +318,11 @@ impl Directory {
 /// Breaks in production: an incomplete backup passes, and its original is given up.
 #[test]
 fn missing_folders_and_segments_are_found_after_a_stop_and_after_a_crash() {
-    let named = || segmented().with("t-0/ringlog-log-start-00000000000000000000", "");
+    let named = || {
+        segmented()
+            .with("t-0/ringlog-log-start-00000000000000000000", "")
+            .with("t-0/ringlog-start-vouched.tmp", "")
+    };
     let stops: [fn(Directory) -> Directory; 2] = [|dir| dir, |dir| dir.crashed(&[])];
     for stop in stops {
         assert_eq!(stop(named()).findings(), [""; 0]);
@@ -357,12 +361,21 @@ fn files_that_a_broker_has_removed_are_not_missing() {
         topic_id: Uuid::from_u128(5),
         ..RemoveTopicRecord::default()
     })];
-    let named = |start: i64| segmented().with(&format!("t-0/ringlog-log-start-{start:020}"), "");
+    let of_old_release = |start: i64| segmented().with(&format!("t-0/ringlog-log-start-{start:020}"), "");
+    let named = |start: i64| of_old_release(start).with("t-0/ringlog-start-vouched.tmp", "");
     let cases = [
         ("retention", named(10).without_segments(&[0]).crashed(&[])),
         (
             "retention of 0.3.0",
             segmented().without_segments(&[0]).crashed(&[]),
+        ),
+        (
+            "retention after a rollback to 0.3.0",
+            of_old_release(10).without_segments(&[0, 10]).crashed(&[]),
+        ),
+        (
+            "DeleteRecords, and the end of tiered storage under 0.7.0",
+            of_old_release(5).without_segments(&[0, 10, 20]).crashed(&[]),
         ),
         (
             "retention of Kafka",
