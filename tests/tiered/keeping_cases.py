@@ -89,7 +89,7 @@ def losses(t, place):
         assert [register(registry, kind) for kind in ["long", "int"]] == [2, 1]
 
     with t.case("a compacted topic does not serve without its first segment, so the copy keeps those keys"):
-        wait_until(lambda: try_fetch(beheaded)[0] > 1 and "are missing: restore them" in broker.output(), "the advice")
+        wait_until(lambda: try_fetch(beheaded)[0] > 1 and ": restore them. If Kafka" in broker.output(), "the advice")
         assert all(try_fetch(beheaded)[0] > 1 for _ in range(3))
         assert broker.stop() == 0
         aside.rename(first)

@@ -1,20 +1,18 @@
 //! Opens the log of a partition for the first request that needs it.
 
-use std::ops::Range;
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
-use engine::directory::{Listing, OpenLogError, closed_log};
+use engine::directory::OpenLogError;
 use engine::log::{DiskFault, Log};
-use engine::planted::{self, Bug};
 use engine::recovery::{OpenState, RecoveryReport};
 use metadata::image::TopicImage;
 use node::log_dirs::{ClosedPartition, DirIndex, DirectoryError, LastState};
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionId, TopicIdPartition, TopicPartition};
 
 use super::Shard;
-use super::absent_records;
+use super::absent_records::{self, Absence, Missing, OtherCopy};
 use super::directory_reports;
 use super::image_changes;
 use super::open_queue::OpenQueue;
@@ -51,40 +49,8 @@ enum OpenFailure {
     NotReset,
     #[error("the topic was deleted while its log was opening")]
     Deleted,
-    #[error("{} is missing or has no segment: the replica starts empty when another one leads", .0.display())]
-    Missing(PathBuf),
-    #[error(
-        "{} is missing or has no segment, and no other replica exists: restore it. To give up its records, set \
-         unclean.leader.election.enable=true for the topic. If the log was open in this run, also restart the broker",
-        .0.display()
-    )]
-    AbsentFolder(PathBuf),
-    #[error(
-        "{} lacks the segments with the offsets {} to {}, and no other replica exists: restore all their files. To give up these records, \
-         set unclean.leader.election.enable=true for the topic",
-        .0.display(), .1.start, .1.end.saturating_add(-1)
-    )]
-    AbsentSegments(PathBuf, Range<Offset>),
-    #[error(
-        "{} is missing or has no segment: restore it. To give up the records that were not uploaded, and go on with those in the bucket, \
-         set unclean.leader.election.enable=true for the topic. If the log was open in this run, also restart the broker",
-        .0.display()
-    )]
-    MissingTail(PathBuf),
-    #[error(
-        "the log ends at offset {end}, but the records below {tiered_end} were uploaded: it will recover from the bucket"
-    )]
-    BelowTieredEnd { end: Offset, tiered_end: Offset },
-    #[error(
-        "the log ends at offset {end}, but the records below {synced} were synced: it will recover from the bucket"
-    )]
-    BelowSyncedEnd { end: Offset, synced: Offset },
-    #[error(
-        "the segments with the offsets {from} to {below} are missing: restore them. If Kafka's cleaner has left this gap, stop the broker, \
-         and remove the partition's file ringlog-seamless-from-*. To give up the records that were not uploaded, and go on with those in \
-         the bucket, stop the broker, remove the partition's directory, and set unclean.leader.election.enable=true for the topic"
-    )]
-    MissingSegments { from: Offset, below: Offset },
+    #[error("{0}")]
+    Absent(Absence),
 }
 
 impl Shard {
@@ -261,27 +227,12 @@ pub(super) async fn open_for_queue(shard: Rc<Shard>, key: TopicIdPartition, queu
             let image = shard.image();
             let topic = image.topic(key.topic_id).map_or("?", |topic| &*topic.name);
             tracing::error!(topic, partition = key.partition.0, %error, "cannot open the partition; the next request tries again");
-            let is_gone = matches!(
-                error,
-                OpenFailure::Missing(_) | OpenFailure::MissingTail(_) | OpenFailure::AbsentFolder(_)
-            );
-            let has_records = !is_gone
-                && !matches!(
-                    error,
-                    OpenFailure::BelowTieredEnd { .. }
-                        | OpenFailure::BelowSyncedEnd { .. }
-                        | OpenFailure::AbsentSegments(..)
-                );
             let partition = image.partition(key.topic_id, key.partition);
-            if is_gone {
+            let mut has_records = true;
+            if let OpenFailure::Absent(absence) = &error {
                 let has_others = partition.is_some_and(|partition| partition.replicas.len() > 1);
-                queue.closed.borrow_mut().mark_gone(has_others);
-            }
-            if let OpenFailure::AbsentSegments(_, offsets) = &error
-                && let Some(last_state) = &mut queue.closed.borrow_mut().last_state
-            {
-                // Recovery may have removed the only other proof of a lost end.
-                last_state.state.recovery_point = last_state.state.recovery_point.max(Some(offsets.end));
+                absence.note_in(&mut queue.closed.borrow_mut(), has_others);
+                has_records = absence.has_records();
             }
             let is_repeated = shard.partitions.opening_failed(&key, &queue);
             if is_repeated || !has_records {
@@ -330,19 +281,18 @@ async fn open(
     }
     let path = shard.partition_path(dir, &topic.name, key.partition);
     let partition = topic.partitions.get(&key.partition);
-    let is_shared = partition.is_some_and(|partition| partition.replicas.len() > 1);
-    let is_alone_with_bucket =
-        !is_shared && topic_config::is_in_bucket(&shard.node.config, &shard.image(), &topic);
+    let other_copy = OtherCopy::of(shard, &topic, key.partition);
+    let absence = |missing| {
+        OpenFailure::Absent(Absence {
+            folder: path.clone(),
+            missing,
+            other_copy,
+        })
+    };
     let mut absent = None;
-    if had_directory && is_gone(path.clone(), &last, is_shared).await? {
-        if is_shared {
-            return Err(OpenFailure::Missing(path));
-        } else if is_alone_with_bucket {
-            return Err(OpenFailure::MissingTail(path));
-        } else if !absent_records::may_give_up_folder(shard, &topic, &last)
-            && !planted::is(Bug::AbsentFolderStartsEmpty)
-        {
-            return Err(OpenFailure::AbsentFolder(path));
+    if had_directory && absent_records::is_gone(path.clone(), &last, other_copy).await? {
+        if other_copy != OtherCopy::None || !absent_records::may_give_up_folder(shard, &topic, &last) {
+            return Err(absence(Missing::Folder));
         }
         // Groups have committed these offsets, and would skip new records with them.
         let offsets = absent_records::remembered(&last);
@@ -360,27 +310,25 @@ async fn open(
     if report.truncation.is_some() || report.segments_checked > 0 {
         tracing::debug!(partition = %log.partition(), ?report, "recovered");
     }
-    if is_alone_with_bucket {
-        let is_recovering = partition.is_some_and(|partition| shard.is_recovering(partition));
-        let failure = match config.remote.is_tiered {
-            true => below_tiered_end(&log).filter(|_| !is_recovering),
-            false => lacks_segments(&log, &report, state)
-                .await
-                .or(below_synced_end(&log, &report, state).filter(|_| !is_recovering)),
-        };
-        if let Some(failure) = failure {
-            log.close().await?;
-            return Err(failure);
+    let missing = match other_copy {
+        OtherCopy::Replica => None,
+        OtherCopy::Bucket => {
+            let is_recovering = partition.is_some_and(|partition| shard.is_recovering(partition));
+            let missing = absent_records::find_with_bucket(&config, &log, &report, &last).await;
+            missing.filter(|missing| !(is_recovering && matches!(missing, Missing::End(_))))
         }
-        log.name_retained_start();
-    } else if !is_shared {
-        let found = absent_records::find(shard, dir, &log, &report, &last).await;
-        if let Some(offsets) = found.filter(|_| !planted::is(Bug::AbsentSegmentsIgnored)) {
-            if !absent_records::may_give_up(shard, &topic) {
-                log.close().await?;
-                return Err(OpenFailure::AbsentSegments(path, offsets));
-            }
+        OtherCopy::None => absent_records::find(shard, dir, &log, &report, &last).await,
+    };
+    match missing {
+        None => {}
+        Some(Missing::Segments(offsets) | Missing::End(offsets))
+            if other_copy == OtherCopy::None && absent_records::may_give_up(shard, &topic) =>
+        {
             absent = Some(offsets);
+        }
+        Some(missing) => {
+            log.close().await?;
+            return Err(absence(missing));
         }
     }
     if let Some(offsets) = absent.clone() {
@@ -502,52 +450,6 @@ async fn reset(
     log.finish_truncations().await;
     shard.replication.damaged.was_reset(key);
     Ok(())
-}
-
-/// An only replica's log must not serve if it has lost segments. Timeline of the loss otherwise: it gives out the offsets of uploaded
-/// records again, and local retention deletes the new records because they are below the tiered end.
-fn below_tiered_end(log: &Log) -> Option<OpenFailure> {
-    let (end, tiered_end) = (log.end_offset(), log.remote_part()?.end);
-    (end < tiered_end).then_some(OpenFailure::BelowTieredEnd { end, tiered_end })
-}
-
-/// A compacted log does not know where its backup ends. The backup may have any record that was synced.
-fn below_synced_end(log: &Log, report: &RecoveryReport, state: OpenState) -> Option<OpenFailure> {
-    let (end, synced) = (log.end_offset(), report.synced.max(state.recovery_point)?);
-    (end < synced && !report.interrupted.explain(&(end..synced)))
-        .then_some(OpenFailure::BelowSyncedEnd { end, synced })
-}
-
-/// A compacted log must not serve without one of its segments. Timeline of the loss otherwise: the gap looks like retention or
-/// compaction, and the backup releases the only copy of those keys.
-async fn lacks_segments(log: &Log, report: &RecoveryReport, state: OpenState) -> Option<OpenFailure> {
-    let missing = match &report.missing {
-        Some(missing) if state.clean || log.is_start_named() => missing.clone(),
-        Some(_) | None => log.find_vanished_segment().await?,
-    };
-    Some(OpenFailure::MissingSegments {
-        from: missing.start,
-        below: missing.end,
-    })
-}
-
-/// Whether the partition's directory is missing, or has no segment although it had records.
-///
-/// Timeline of the loss otherwise: somebody removes the directory of a leader, or all its files. The leader starts again with an empty
-/// log. The followers truncate their logs to match.
-async fn is_gone(directory: PathBuf, last: &LastState, is_shared: bool) -> std::io::Result<bool> {
-    let had_records = !absent_records::remembered(last).is_empty();
-    reactor::background(move || {
-        if !reactor::disk::is_there(&directory)? || is_shared && closed_log::is_disowned(&directory)? {
-            return Ok(true);
-        }
-        if !had_records {
-            return Ok(false);
-        }
-        // A replica that was starting over must leave the ISR all the same.
-        Listing::of(&directory).map(|listing| listing.is_emptied() || is_shared && !listing.has_segment)
-    })
-    .await
 }
 
 fn topic_of(shard: &Shard, key: &TopicIdPartition) -> Result<std::sync::Arc<TopicImage>, OpenFailure> {
