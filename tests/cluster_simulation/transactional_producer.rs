@@ -95,6 +95,13 @@ impl TransactionalProducer {
         assert!(self.add_partitions().await.is_ok(), "no other producer runs");
     }
 
+    /// Begins a transaction with an offset of the group, and returns the request that has added it.
+    pub async fn begin_with_offset(mut self) -> TxnOffsetCommitRequest {
+        self.identify().await;
+        assert!(self.commit_offset(0).await.is_ok(), "no other producer runs");
+        offset_request(self.identity.expect("an identity"), 0)
+    }
+
     /// Adds a record of the first partition to the open transaction. Needs the second protocol.
     pub async fn put(&mut self, key: u8, value: Option<u8>) {
         let written = self
@@ -214,7 +221,6 @@ impl TransactionalProducer {
     /// The group has read its records up to this transaction.
     async fn commit_offset(&self, number: u64) -> Result<(), Fenced> {
         let (producer, epoch) = self.identity.ok_or(Fenced)?;
-        let group = || GroupId(StrBytes::from_static_str(GROUP));
         if !self.has_own_epochs {
             let request = AddOffsetsToTxnRequest::default()
                 .with_transactional_id(id())
@@ -226,16 +232,7 @@ impl TransactionalProducer {
             })
             .await?;
         }
-        let partition = TxnOffsetCommitRequestPartition::default().with_committed_offset(offset_of(number));
-        let topic = TxnOffsetCommitRequestTopic::default()
-            .with_name(TopicName(StrBytes::from_static_str(TOPIC)))
-            .with_partitions(vec![partition]);
-        let request = TxnOffsetCommitRequest::default()
-            .with_transactional_id(id())
-            .with_group_id(group())
-            .with_producer_id(producer.0.into())
-            .with_producer_epoch(epoch.0)
-            .with_topics(vec![topic]);
+        let request = offset_request((producer, epoch), number);
         let version = if self.has_own_epochs { 5 } else { 3 };
         self.ask(Coordinated::Group(GROUP), version, &request, |answer| {
             let partition = answer.topics.first().and_then(|topic| topic.partitions.first());
@@ -359,4 +356,21 @@ fn id() -> TransactionalId {
 /// 0 would also be the offset of a group that has none.
 pub fn offset_of(number: u64) -> i64 {
     number as i64 + 1
+}
+
+fn group() -> GroupId {
+    GroupId(StrBytes::from_static_str(GROUP))
+}
+
+fn offset_request((producer, epoch): Identity, number: u64) -> TxnOffsetCommitRequest {
+    let partition = TxnOffsetCommitRequestPartition::default().with_committed_offset(offset_of(number));
+    let topic = TxnOffsetCommitRequestTopic::default()
+        .with_name(TopicName(StrBytes::from_static_str(TOPIC)))
+        .with_partitions(vec![partition]);
+    TxnOffsetCommitRequest::default()
+        .with_transactional_id(id())
+        .with_group_id(group())
+        .with_producer_id(producer.0.into())
+        .with_producer_epoch(epoch.0)
+        .with_topics(vec![topic])
 }

@@ -42,12 +42,22 @@ impl Scenario for DeposedCoordinator {
 
     fn live(_: u64, cluster: &mut Cluster) -> Result<(), Violation> {
         steps::make_topic(cluster)?;
-        steps::run(cluster, "both coordinators serve", async |access| {
+        let commit = steps::run(cluster, "both coordinators serve", async |access| {
             while !commit_offset(&access, "old", ("", -1), 0, 1).await {
                 pause().await;
             }
-            let mut producer = TransactionalProducer::new(access, true, Rc::default());
-            producer.identify().await;
+            TransactionalProducer::new(access, true, Rc::default())
+                .begin_with_offset()
+                .await
+        })?;
+        // The transaction is open in the group's partition, so the group's coordinator answers without asking the other one.
+        ask_deposed(cluster, InternalTopic::OFFSETS, async move |access, broker| {
+            let request = commit
+                .with_member_id(NEW.into())
+                .with_generation_id_or_member_epoch(1);
+            let client = access.client(broker).await.expect("a connection");
+            let answer = client.call_at(5, &request).await.expect("an answer");
+            answer.topics[0].partitions[0].error_code
         })?;
         ask_deposed(cluster, InternalTopic::TRANSACTIONS, async |access, broker| {
             let request = EndTxnRequest::default().with_transactional_id(TransactionalId(NEW.into()));

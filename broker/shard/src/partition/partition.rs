@@ -221,6 +221,17 @@ impl Partition {
         self
     }
 
+    /// Restores the state of [`Partition::to_closed`] that only a leader has. Call it after [`Partition::take_role`].
+    pub fn resume_leadership(&self, last: &LastState) {
+        if self.leads() {
+            // A log that has moved to another directory may have records of `acks=1` that its followers still lack.
+            self.note_leader_acks(self.log.end_offset());
+        }
+        if let Some((epoch, start)) = last.source_start {
+            self.follow_source_start(epoch, start);
+        }
+    }
+
     pub fn with_isr_changes(self, isr_changes: Rc<IsrChanges>) -> Partition {
         Partition { isr_changes, ..self }
     }

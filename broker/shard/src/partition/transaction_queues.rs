@@ -298,7 +298,8 @@ mod tests {
             partition.note_rejected(&batch(6));
             assert!(partition.is_after_rejected(&batch(6)));
             assert!(!partition.is_after_rejected(&batch(5)));
-            let moved = reopened(partition, temp.path()).await;
+            let role = RoleFacts::alone(partition.leader_epoch());
+            let moved = reopened(partition, temp.path(), role).await;
             assert!(moved.is_after_rejected(&batch(6)));
         })
         .unwrap();

@@ -374,18 +374,12 @@ async fn open(
         .with_last_state(&last)
         .with_isr_changes(shard.replication.isr_changes.clone());
     partition.take_role(facts);
-    if partition.leads() {
-        // A log that has moved to another directory may have such records, which its followers still lack.
-        partition.note_leader_acks(partition.log.end_offset());
-    }
     let partition =
         partition.with_clean_files(state.clean && knew_epoch && !needs_reset && report.segments_checked == 0);
     shard.replication.followers.attach(&partition);
     let partition = Rc::new(partition);
+    partition.resume_leadership(&last);
     partition.complete_promotion();
-    if let Some((epoch, start)) = last.source_start {
-        partition.follow_source_start(epoch, start);
-    }
     Ok(partition)
 }
 

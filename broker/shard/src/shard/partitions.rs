@@ -481,3 +481,45 @@ impl Slot {
         matches!(self, Slot::Queued(other) if Rc::ptr_eq(other, queue))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::partition::Origin;
+    use crate::partition::tests::{facts, fetched, one_record, partition, reopened};
+
+    /// Breaks in production: the leader changes during or after a move to another disk, and the successor lacks records of `acks=1`.
+    #[test]
+    fn records_that_followers_lack_are_known_while_the_log_is_closed_and_afterwards() {
+        let temp = tempfile::tempdir().unwrap();
+        reactor::run(reactor::Config::default(), async {
+            let (partition, leader) = (partition(temp.path()).await, facts(1, true, &[1, 2, 3]));
+            partition.take_role(leader.clone());
+            let appended = partition.append(one_record(), Origin::Client).unwrap();
+            partition.commit(appended.commit_offset()).await.unwrap();
+            let (partitions, key) = (Partitions::default(), partition.id);
+            let unreplicated_in = |slot| {
+                partitions.slots.borrow_mut().insert(key, slot);
+                partitions.unreplicated_end(&key)
+            };
+            let failed = Slot::Offline {
+                closed: partition.to_closed(),
+                retry_at: reactor::now(),
+            };
+            assert_eq!(unreplicated_in(failed), Some(Offset(1)));
+            assert_eq!(
+                unreplicated_in(Slot::Closed(partition.to_closed())),
+                Some(Offset(1))
+            );
+
+            let moved = Rc::new(reopened(partition, temp.path(), leader).await);
+            assert_eq!(unreplicated_in(Slot::Open(moved.clone())), Some(Offset(1)));
+            for follower in [2, 3] {
+                moved.follower_fetched(fetched(follower, 1));
+            }
+            assert_eq!(unreplicated_in(Slot::Open(moved.clone())), None);
+            assert_eq!(unreplicated_in(Slot::Closed(moved.to_closed())), None);
+        })
+        .unwrap();
+    }
+}

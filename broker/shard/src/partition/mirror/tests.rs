@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use super::*;
 use crate::fetch::read::diverging_from;
-use crate::partition::tests::partition;
+use crate::partition::tests::{facts, fetched, partition, reopened};
 use crate::partition::{Origin, RoleFacts};
 
 pub const EPOCH: LeaderEpoch = LeaderEpoch(1005);
@@ -187,6 +187,37 @@ fn the_log_start_follows_the_source_within_the_log() {
     .unwrap();
 }
 
+/// Breaks in production: a mirror moves to another disk while its followers lag, and keeps records that the source has deleted.
+#[test]
+fn the_source_start_outlives_the_open_log_within_its_epoch() {
+    let replicated = |epoch| RoleFacts {
+        mirror: role(epoch, MirrorPhase::Copying).mirror,
+        ..facts(epoch, true, &[1, 2, 3])
+    };
+    for (later_epoch, start) in [(EPOCH.0, Offset(2)), (EPOCH.0 + 1, Offset(0))] {
+        let temp = tempfile::tempdir().unwrap();
+        reactor::run(reactor::Config::default(), async {
+            let partition = partition(temp.path()).await;
+            partition.take_role(replicated(EPOCH.0));
+            partition.log.sync().await.unwrap();
+            for offset in 0..3 {
+                copy(&partition, at(offset), 5).await;
+            }
+            partition.follow_source_start(EPOCH, Offset(2));
+            let moved = reopened(partition, temp.path(), replicated(later_epoch)).await;
+            assert_eq!(moved.log.start_offset(), Offset(0));
+            for follower in [2, 3] {
+                moved.follower_fetched(fetched(follower, 3));
+            }
+            assert_eq!(
+                (moved.log.start_offset(), moved.log.high_watermark()),
+                (start, Offset(3))
+            );
+        })
+        .unwrap();
+    }
+}
+
 /// Breaks in production: a change of the ISR or a move to another disk lets a truncated leader serve in its old epoch, where no consumer
 /// validates its position.
 #[test]
@@ -197,9 +228,8 @@ fn a_withdrawn_leader_returns_only_in_the_next_epoch() {
         partition.withdraw();
         partition.take_role(role(EPOCH.0, MirrorPhase::Copying));
         assert!(!partition.leads() && !partition.is_at_rest());
-        let partition =
-            crate::partition::tests::reopened(Rc::into_inner(partition).unwrap(), temp.path()).await;
-        partition.take_role(role(EPOCH.0, MirrorPhase::Copying));
+        let same_role = role(EPOCH.0, MirrorPhase::Copying);
+        let partition = reopened(Rc::into_inner(partition).unwrap(), temp.path(), same_role).await;
         assert!(!partition.leads() && !partition.is_at_rest());
         let error = partition.append(with_record(at(0)), Origin::Client).unwrap_err();
         assert_eq!(error.code(), ErrorCode::NotLeaderOrFollower);

@@ -43,14 +43,18 @@ async fn with_compression_type(
     Partition::new(id, "t".into(), log, 0, Arc::new(config), broker_limit)
 }
 
-/// Closes the log in `dir` and opens it again, as a move to another log directory does. The replica has no role then.
-pub async fn reopened(partition: Partition, dir: &std::path::Path) -> Partition {
+/// Closes the log in `dir` and opens it again, as a move to another log directory does.
+pub async fn reopened(partition: Partition, dir: &std::path::Path, role: RoleFacts) -> Partition {
     partition.log.close().await.unwrap();
     let last = partition.to_closed().last_state.unwrap();
     let (log, _) = Log::open(&dir.join("t-0"), Rc::default(), last.state, None)
         .await
         .unwrap();
-    Partition::without_role(partition.id, "t".into(), log, partition.config(), 1 << 20).with_last_state(&last)
+    let partition = Partition::without_role(partition.id, "t".into(), log, partition.config(), 1 << 20)
+        .with_last_state(&last);
+    partition.take_role(role);
+    partition.resume_leadership(&last);
+    partition
 }
 
 /// A partition to inspect.
@@ -139,7 +143,7 @@ fn a_coordinator_has_its_own_limit_for_batches() {
 }
 
 /// This broker is 1 of three replicas.
-fn facts(leader_epoch: i32, leads: bool, isr: &[i32]) -> RoleFacts {
+pub fn facts(leader_epoch: i32, leads: bool, isr: &[i32]) -> RoleFacts {
     let replica = |id: i32| engine::replica::Replica {
         id: BrokerId(id),
         broker_epoch: Some(BrokerEpoch(i64::from(id))),
@@ -162,7 +166,7 @@ fn facts(leader_epoch: i32, leads: bool, isr: &[i32]) -> RoleFacts {
     }
 }
 
-fn fetched(replica: i32, offset: i64) -> FollowerFetch {
+pub fn fetched(replica: i32, offset: i64) -> FollowerFetch {
     FollowerFetch {
         replica: BrokerId(replica),
         broker_epoch: BrokerEpoch(i64::from(replica)),
@@ -172,7 +176,7 @@ fn fetched(replica: i32, offset: i64) -> FollowerFetch {
     }
 }
 
-fn one_record() -> BytesMut {
+pub fn one_record() -> BytesMut {
     let mut batch = BatchBuilder::new(Offset(0));
     batch.append(Timestamp(reactor::wall_ms()), None, Some(b"value"));
     batch.build().unwrap()
