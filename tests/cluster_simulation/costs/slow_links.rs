@@ -88,7 +88,7 @@ impl Scenario for UnequalShards {
 #[derive(Clone, Copy)]
 struct Backlog {
     partitions: &'static [usize],
-    /// Of each partition.
+    /// Each partition has this many batches.
     batch_count: u64,
     batch_bytes: usize,
 }

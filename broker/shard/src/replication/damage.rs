@@ -337,8 +337,7 @@ impl DamagedReplicas {
     }
 
     pub(crate) fn note_lost(&self, shard: &Shard, key: TopicIdPartition, offsets: Range<Offset>) {
-        let image = shard.image();
-        let topic = image.topic(key.topic_id).map_or("?", |topic| &*topic.name);
+        let topic = &*shard.topic_name(&key);
         tracing::error!(topic, partition = key.partition.0, from = %offsets.start, below = %offsets.end,
             "the disk has lost records, and the log goes on without them");
         self.lost.borrow_mut().insert(key, offsets);

@@ -192,11 +192,7 @@ async fn run(shard: Rc<Shard>, key: TopicIdPartition, moving: Rc<Move>) {
         outcome = attempt(&shard, &key, &moving).await;
     }
     shard.moves.ended(&key, &moving);
-    let topic = shard
-        .image()
-        .topic(key.topic_id)
-        .map(|topic| topic.name.clone())
-        .unwrap_or_else(|| "?".into());
+    let topic = shard.topic_name(&key);
     let dir = shard.node.log_dirs.get(moving.to).path().display().to_string();
     match outcome {
         Ok(()) => {

@@ -193,6 +193,13 @@ impl Shard {
         self.cluster.image()
     }
 
+    /// The name of a partition's topic for a line of the log: "?" if the topic is deleted.
+    pub fn topic_name(&self, key: &TopicIdPartition) -> Arc<str> {
+        let image = self.image();
+        let topic = image.topic(key.topic_id);
+        topic.map_or_else(|| "?".into(), |topic| topic.name.clone())
+    }
+
     /// The role that the image gives to this broker's replica of a partition.
     pub(super) fn role_facts(
         &self,

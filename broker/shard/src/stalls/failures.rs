@@ -15,7 +15,7 @@ use types::{Offset, TopicIdPartition};
 /// A guess: longer than a restart, an election, and the 30 s after which a damaged range is given up.
 const STALL_AFTER: Duration = Duration::from_secs(60);
 
-/// Enough for a path and an error of the system.
+/// This length is enough for a path and an error of the system.
 const CAUSE_BYTES_MAX: usize = 512;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -66,7 +66,7 @@ impl Failure {
     }
 }
 
-/// What a failure has changed.
+/// The change that a failure makes to the state of its task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Change {
     BeganToFail,

@@ -72,8 +72,7 @@ impl Shard {
         if !is_logged || !self.node.stall_lines.admits(log_omitted) {
             return;
         }
-        let image = self.image();
-        let topic = image.topic(key.topic_id).map_or("?", |topic| &*topic.name);
+        let topic = &*self.topic_name(key);
         let (work, partition, offset) = (work.name(), key.partition.0, offset.map(|offset| offset.0));
         if change == Change::Stalled {
             tracing::warn!(work, topic, partition, offset, %cause, "background work has stalled");
@@ -98,8 +97,7 @@ impl Shard {
     pub(crate) fn work_ended(&self, work: Work, key: &TopicIdPartition) {
         let was_stalled = self.stalls.0.borrow_mut().handle_end(&(work, *key));
         if was_stalled && self.node.stall_lines.admits(log_omitted) {
-            let image = self.image();
-            let topic = image.topic(key.topic_id).map_or("?", |topic| &*topic.name);
+            let topic = &*self.topic_name(key);
             let (work, partition) = (work.name(), key.partition.0);
             tracing::info!(work, topic, partition, "background work is no longer stalled");
         }

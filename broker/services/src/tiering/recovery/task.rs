@@ -129,8 +129,7 @@ impl Recoverer {
             return;
         }
         self.warned_at.set(Some(now));
-        let image = self.shard.image();
-        let topic = image.topic(key.topic_id).map_or("?", |topic| &*topic.name);
+        let topic = &*self.shard.topic_name(key);
         tracing::warn!(topic, partition = key.partition.0, waiting = self.running.borrow().len(), %error,
             "a new leader cannot recover from the bucket, and serves no client until it has: trying again");
     }
