@@ -12,7 +12,7 @@ use tiered::format::backup::{self, SavedRecords, SavedTopic};
 
 use super::series::{Encoded, Kept, Series};
 use super::snapshot;
-use super::task::{SaveError, may_write};
+use super::task::{SaveError, is_recent, may_write};
 
 #[derive(Default)]
 pub struct ClusterSaver {
@@ -50,7 +50,7 @@ impl ClusterSaver {
             return Ok(());
         }
         let (began, position) = (reactor::now(), image.position());
-        let is_due = |saved: &Saved| saved.position != position && began.saturating_since(saved.at) >= every;
+        let is_due = |saved: &Saved| saved.position != position && !is_recent(saved.at, every);
         let is_due = self.saved.as_ref().is_some_and(is_due);
         if !is_due && self.seen == Some(position) {
             return Ok(());
@@ -64,10 +64,8 @@ impl ClusterSaver {
         };
         if is_needed {
             let folder = backup::metadata_folder(&shard.node.cluster_id);
-            let mut series = match self.series.take() {
-                Some(series) => series,
-                None => Series::load(&remote.bucket, folder, Kept::Newest).await?,
-            };
+            let mut series =
+                Series::known_or_load(self.series.take(), &remote.bucket, folder, Kept::Newest).await?;
             if !may_write(shard, remote) {
                 return Ok(());
             }

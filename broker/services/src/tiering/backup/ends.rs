@@ -12,7 +12,7 @@ use tiered::format::backup::{self, EndsBackup};
 use types::{LeanCollect, TopicIdPartition};
 
 use super::series::{Encoded, Kept, Series};
-use super::task::{SaveError, may_write};
+use super::task::{SaveError, is_recent, may_write};
 
 /// One for each broker.
 #[derive(Default)]
@@ -33,11 +33,7 @@ impl EndsSaver {
         let has_groups = [InternalTopic::OFFSETS, InternalTopic::SHARE_STATE]
             .iter()
             .any(|name| shard.image().topic_id(name).is_some());
-        if !has_groups
-            || self
-                .looked_at
-                .is_some_and(|at| began.saturating_since(at) < every)
-        {
+        if !has_groups || self.looked_at.is_some_and(|at| is_recent(at, every)) {
             return Ok(());
         }
         // The listing comes first, so that the ends include every record that was acknowledged before a listed commit.
@@ -57,10 +53,8 @@ impl EndsSaver {
             let encode = move || backup::encode(&EndsBackup { offsets, ends }).map(Encoded::new);
             let encoded = reactor::background_low_priority(encode).await?;
             let folder = format!("{}/{}", backup::ends_folder(cluster_id), shard.node.id.0);
-            let mut series = match self.series.take() {
-                Some(series) => series,
-                None => Series::load(&remote.bucket, folder, Kept::History).await?,
-            };
+            let mut series =
+                Series::known_or_load(self.series.take(), &remote.bucket, folder, Kept::History).await?;
             series.save(remote, encoded).await?;
             self.series = Some(series);
         }

@@ -16,7 +16,7 @@ use tiered::format::backup::{self, OffsetsBackup, SavedOffset};
 use types::{LeaderEpoch, LeanCollect, PartitionId};
 
 use super::series::{Encoded, Kept, Series};
-use super::task::{SaveError, may_write};
+use super::task::{SaveError, is_recent, may_write};
 
 /// One leadership of one coordinator. Between two leaderships another broker may have written to the folder.
 type Term = (&'static str, PartitionId, LeaderEpoch);
@@ -38,14 +38,12 @@ impl OffsetsSaver {
         let terms = terms(shard);
         self.saved.retain(|term, _| terms.contains(term));
         for term in terms {
-            let is_recent = |(_, at): &(Series, Instant)| reactor::now().saturating_since(*at) < every;
-            if self.saved.get(&term).is_some_and(is_recent) {
+            if self.saved.get(&term).is_some_and(|(_, at)| is_recent(*at, every)) {
                 continue;
             }
-            let mut series = match self.saved.remove(&term) {
-                Some((series, _)) => series,
-                None => Series::load(&remote.bucket, folder(shard, term), Kept::History).await?,
-            };
+            let known = self.saved.remove(&term).map(|(series, _)| series);
+            let mut series =
+                Series::known_or_load(known, &remote.bucket, folder(shard, term), Kept::History).await?;
             let began = reactor::now();
             let Some(offsets) = collect(shard, term) else {
                 continue;

@@ -68,6 +68,19 @@ impl Series {
         })
     }
 
+    /// A saver knows its series from the last backup, unless that has failed.
+    pub async fn known_or_load(
+        known: Option<Series>,
+        bucket: &Bucket,
+        folder: String,
+        kept: Kept,
+    ) -> Result<Series, BucketError> {
+        match known {
+            Some(series) => Ok(series),
+            None => Series::load(bucket, folder, kept).await,
+        }
+    }
+
     pub fn is_empty(&self) -> bool {
         self.times_ms.is_empty()
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use node::remote::{Problem, RemoteStorage};
+use reactor::Instant;
 use shard::{Shard, ShardId};
 use tiered::bucket::BucketError;
 use tiered::format::backup::BackupError;
@@ -88,6 +89,11 @@ pub async fn run(shard: Rc<Shard>, remote: Arc<RemoteStorage>) {
             Err(error) => status.fail(index, error.to_string()),
         }
     }
+}
+
+/// Whether the interval that began `at` still lasts, so that the next backup waits.
+pub fn is_recent(at: Instant, every: Duration) -> bool {
+    reactor::now().saturating_since(at) < every
 }
 
 /// Without a live session this broker's image and offsets may be older than the newest backup.

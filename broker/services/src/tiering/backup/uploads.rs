@@ -10,7 +10,7 @@ use tiered::format::backup::{self, UploadsBackup};
 use types::{LeanCollect, TopicIdPartition};
 
 use super::series::{Encoded, Kept, Series};
-use super::task::SaveError;
+use super::task::{SaveError, is_recent};
 
 /// One for each broker.
 #[derive(Default)]
@@ -30,7 +30,7 @@ impl UploadsSaver {
         every: Duration,
     ) -> Result<(), SaveError> {
         let now = reactor::now();
-        if self.saved_at.is_some_and(|at| now.saturating_since(at) < every) {
+        if self.saved_at.is_some_and(|at| is_recent(at, every)) {
             return Ok(());
         }
         let mut new = remote.counters.uploaded_partitions();
