@@ -65,15 +65,21 @@ impl Upload {
         let (mut begun, mut noted_at) = (BTreeSet::new(), began);
         let mut is_first_round = true;
         loop {
-            let progress = ask(cluster, &mut begun).await?;
+            let mut progress = ask(cluster, &mut begun).await?;
+            let now = reactor::now();
+            let has_expired = now.saturating_since(began) >= self.wait;
             // A restore takes offsets only if all brokers have saved their log ends after them. The second round does that.
             if is_first_round && progress.late_brokers.is_empty() {
+                if has_expired {
+                    let reason = "it has not saved its log ends after the backups of offsets";
+                    progress.late_brokers = begun.iter().map(|id| (*id, reason.to_owned())).collect();
+                    return Ok(progress);
+                }
                 is_first_round = false;
                 begun.clear();
                 continue;
             }
-            let now = reactor::now();
-            if progress.failed_count() == 0 || now.saturating_since(began) >= self.wait {
+            if progress.failed_count() == 0 || has_expired {
                 return Ok(progress);
             }
             if now.saturating_since(noted_at) >= NOTE_EVERY {
