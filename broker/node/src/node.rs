@@ -43,6 +43,8 @@ pub struct Node {
     pub failed_creations: LineLimit,
     /// Limits the lines about background work that fails: one cause can hit all partitions.
     pub stall_lines: LineLimit,
+    /// Limits the lines about single attempts to replicate. They have their own limit, so that they cannot crowd out a stall's warning.
+    pub replication_lines: LineLimit,
     /// `None`: every client may do everything.
     pub authorizer: Option<Arc<Authorizer>>,
     /// The secret by which other brokers recognise this one.

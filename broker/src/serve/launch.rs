@@ -146,6 +146,7 @@ fn new_node(
         rejection_log: RejectionLog::default(),
         failed_creations: Default::default(),
         stall_lines: Default::default(),
+        replication_lines: Default::default(),
         authorizer: authorizer(config),
         connector: resources.connector.clone(),
         control_connector: resources.control_connector.clone(),

@@ -211,7 +211,9 @@ fn report(shard: &Rc<Shard>, partition: &Rc<Partition>, error: &ReadError) -> Er
         ReadError::Damaged { .. } => ErrorCode::CorruptMessage,
         _ => ErrorCode::KafkaStorageError,
     };
-    tracing::error!(topic = %partition.topic, partition = partition.id.partition.0, %error, "cannot read records for a follower");
+    if shard.admits_replication_line() {
+        tracing::error!(topic = %partition.topic, partition = partition.id.partition.0, %error, "cannot read records for a follower");
+    }
     shard.disk_failed(partition);
     super::damage::check(shard, partition);
     code

@@ -417,7 +417,8 @@ fn append(
         }
         Err(error) => {
             // A mirror has the gaps of its source. The next fetch has the leader verify them.
-            if !(partition.is_mirror() && matches!(error, ReplicateError::Gap { .. })) {
+            let is_expected = partition.is_mirror() && matches!(error, ReplicateError::Gap { .. });
+            if !is_expected && shard.admits_replication_line() {
                 tracing::error!(topic = %partition.topic, partition = key.partition.0, %error, "cannot append replicated records");
             }
             shard.replication_failed(&key, &error);

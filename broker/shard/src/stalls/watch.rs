@@ -93,6 +93,12 @@ impl Shard {
         }
     }
 
+    /// Whether a leader or a follower may log a failed attempt. Followers repeat it for each partition, as long as the cause lasts.
+    pub(crate) fn admits_replication_line(&self) -> bool {
+        let omitted = |count| tracing::warn!(count, "omitted further lines about failed replication");
+        self.node.replication_lines.admits(omitted)
+    }
+
     /// The work has succeeded, or is no longer needed.
     pub(crate) fn work_ended(&self, work: Work, key: &TopicIdPartition) {
         let was_stalled = self.stalls.0.borrow_mut().handle_end(&(work, *key));
