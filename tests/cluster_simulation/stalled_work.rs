@@ -107,6 +107,7 @@ fn stall_until_deleted(cluster: &mut Cluster, leader: usize, follower: usize) ->
         &[
             ("move", follower, "not empty"),
             ("retention", leader, "is a directory"),
+            ("roll", leader, "is a directory"),
         ],
     )?;
 

@@ -2,7 +2,7 @@
 
 import logs
 from broker import RINGLOG
-from samples import health, metric
+from samples import assert_failing, metric
 from sides import POLICY_VIOLATION
 from suite import command
 from waiting import eventually, same
@@ -93,7 +93,7 @@ def reverse_with_loss(back, topic, group):
     back.await_problem("diverged", topic)
     same(east.produce(topic, ["refused"])[0], POLICY_VIOLATION)
     same(logs.values(east, topic), [*OLD, "torn", "lost-1", "lost-2"])
-    back.wait(lambda: same(health(east), (0, ["mirrors_stopped"])), "a note of the health")
+    back.wait(lambda: assert_failing(east, ["mirrors_stopped"]), "a note of the health")
     west.write(topic, ["continues"], 1)
     back.wait(lambda: same(east.end(topic, 1), 2), "the partition that has not diverged")
 

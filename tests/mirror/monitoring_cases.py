@@ -1,13 +1,13 @@
 """The metrics that the alerts read, and `cluster health`."""
 
-from samples import health, metric
+from samples import assert_failing, health, metric
 from waiting import same
 
 RECORDS, RECORD_BYTES = 4_800, 1024
 
 
 def run(t, lab):
-    lab.cases(lag, outage, held_back, alarm)
+    lab.cases(stall, lag, outage, held_back, alarm)
 
 
 def await_metric(link, name, holds):
@@ -19,8 +19,8 @@ def await_metric(link, name, holds):
 
 
 def await_health(link, reasons):
-    """None of these reasons may hold up a rolling restart."""
-    link.wait(lambda: same(health(link.target), (0, reasons)), "the health")
+    """These reasons alone leave the cluster healthy."""
+    link.wait(lambda: same(health(link.target), (0, reasons, [])), "the health")
 
 
 def copying(scene):
@@ -53,7 +53,7 @@ def outage(scene):
     """while the source is down, the metrics of three alerts rise and the health names the link"""
     link = copying(scene)
     link.source.nodes[0].kill()
-    await_health(link, ["mirror_problems"])
+    link.wait(lambda: assert_failing(link.target, ["mirror_problems"]), "a note of the health")
     await_metric(link, "problems", lambda count: count > 0)
     for name in ["lag_seconds", "group_offsets_age_seconds"]:
         before = metric(link.target, name, link.name)
@@ -62,6 +62,19 @@ def outage(scene):
     await_health(link, [])
     for name in ["problems", "stopped_partitions"]:
         await_metric(link, name, lambda count: count == 0)
+
+
+def stall(scene):
+    """a copy that keeps failing makes the cluster degraded, until the link is paused"""
+    link = copying(scene)
+    target = link.target
+    link.source.nodes[0].kill()
+    link.wait(lambda: same(health(target)[:2], (3, ["mirror_problems"])), "the verdict degraded")
+    [subject] = health(target)[2]
+    assert subject.startswith(f"mirror of {scene.name}-0 on broker ") and " at offset 1 (" in subject, subject
+    assert 'ringlog_stalled_partitions{work="mirror"} 1' in target.nodes[0].http("/metrics")[1]
+    link.run("pause")
+    link.wait(lambda: same(health(target)[0], 0), "the end of the stall")
 
 
 def held_back(scene):

@@ -61,15 +61,11 @@ pub async fn visit_closed(shard: Rc<Shard>) {
             let busy = partition.mark_busy();
             if is_compacted(&shard, &partition) {
                 // Without space for the roll, the closed segments are compacted all the same.
-                if partition
-                    .log
-                    .roll_if_overdue(Timestamp(reactor::wall_ms()))
-                    .await
-                    .is_err()
-                {
+                let rolled = partition.log.roll_if_overdue(Timestamp(reactor::wall_ms())).await;
+                if rolled.is_err() {
                     shard.disk_failed(&partition);
                 }
-                clean_partition(&shard, &partition).await;
+                clean_partition(&shard, &partition, rolled.err()).await;
             }
             if let Some(rules) = scrub_rules(&shard) {
                 scrub_partition(&shard, &partition, rules).await;

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use engine::clock::MajorityTime;
-use engine::log::ReadError;
+use engine::log::{DiskFault, ReadError};
 use engine::planted::{self, Bug};
 use engine::upkeep::{CompactError, Purging, ScrubRules};
 use types::{Offset, Timestamp};
@@ -81,9 +81,11 @@ async fn upkeep(shard: Rc<Shard>) {
             if let Some(logs) = shard.directory(partition.dir()).logs() {
                 logs.attach(&partition.log);
             }
-            if let Err(error) = partition.log.maintain(Timestamp(reactor::wall_ms())) {
+            if partition.log.maintain(Timestamp(reactor::wall_ms())).is_err() {
+                // The log is offline, and has logged why.
                 shard.disk_failed(&partition);
-                tracing::debug!(topic = %partition.topic, partition = partition.id.partition.0, %error, "cannot maintain a log");
+            } else if let Some((segment, cause)) = partition.log.take_roll_failure() {
+                shard.work_failed(Work::Roll, &key, Some(segment), &cause);
             }
             if is_expiry_due {
                 partition.log.expire_producers(Timestamp(reactor::wall_ms()));
@@ -160,12 +162,13 @@ async fn clean(shard: Rc<Shard>) {
                 continue;
             }
             let _busy = partition.mark_busy();
-            clean_partition(&shard, &partition).await;
+            clean_partition(&shard, &partition, None).await;
         }
     }
 }
 
-pub(super) async fn clean_partition(shard: &Shard, partition: &Partition) {
+/// `failed_roll` has kept overdue records in the active segment, where compaction does not reach them.
+pub(super) async fn clean_partition(shard: &Shard, partition: &Partition, failed_roll: Option<DiskFault>) {
     partition.cleaner_due_ms.set(i64::MAX);
     partition.cleaner_seen.set(partition.log.cleanable_end());
     let now = Timestamp(reactor::wall_ms());
@@ -176,13 +179,16 @@ pub(super) async fn clean_partition(shard: &Shard, partition: &Partition) {
         Err(CompactError::Offline(fault)) if fault.is_gone() => return,
         Err(error) => return compaction_failed(shard, partition, &error),
     }
-    match partition.log.uncleanable_segment() {
-        Some(segment) => compaction_failed(
+    match (partition.log.uncleanable_segment(), failed_roll) {
+        (Some(segment), _) => compaction_failed(
             shard,
             partition,
             &format_args!("segment {segment} has unreadable bytes"),
         ),
-        None => shard.work_ended(Work::Compaction, &partition.id),
+        (None, Some(fault)) => {
+            compaction_failed(shard, partition, &format_args!("cannot roll: {}", fault.source))
+        }
+        (None, None) => shard.work_ended(Work::Compaction, &partition.id),
     }
 }
 

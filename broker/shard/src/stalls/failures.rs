@@ -26,10 +26,21 @@ pub enum Work {
     Replication,
     /// The balancer moves a replica to another log directory.
     Move,
+    /// A log closes its active segment, and creates the next one.
+    Roll,
+    /// The leader of a mirror copies its source.
+    Mirror,
 }
 
 impl Work {
-    pub(super) const ALL: [Work; 4] = [Work::Compaction, Work::Retention, Work::Replication, Work::Move];
+    pub(super) const ALL: [Work; 6] = [
+        Work::Compaction,
+        Work::Retention,
+        Work::Replication,
+        Work::Move,
+        Work::Roll,
+        Work::Mirror,
+    ];
 
     /// The label of the metric, which never changes.
     pub fn name(self) -> &'static str {
@@ -38,6 +49,8 @@ impl Work {
             Work::Retention => "retention",
             Work::Replication => "replication",
             Work::Move => "move",
+            Work::Roll => "roll",
+            Work::Mirror => "mirror",
         }
     }
 }

@@ -13,6 +13,9 @@ use crate::shard::Shard;
 /// Beyond its configured waits, a follower needs at most this long to connect, open a session or a log, and fail again.
 const RECONNECT_MAX: Duration = Duration::from_secs(15);
 
+/// Failing rolls and mirrors are reported every second, and on a busy shard less often. After this long a silence, they have ended.
+const REPORT_GAP_MAX: Duration = Duration::from_secs(10);
+
 #[derive(Default)]
 pub struct Stalls(RefCell<Failures>);
 
@@ -51,7 +54,7 @@ impl Stalls {
 
 impl Shard {
     /// An attempt has failed, and another will follow. `offset` says how far the work has come.
-    pub(crate) fn work_failed(
+    pub fn work_failed(
         &self,
         work: Work,
         key: &TopicIdPartition,
@@ -66,8 +69,9 @@ impl Shard {
             .handle_failure(now, task, offset, &cause);
         let is_logged = match (change, work) {
             (Change::Stalled, _) | (Change::BeganToFail, Work::Compaction | Work::Retention) => true,
-            // Each restart of a leader interrupts its followers, and a move logs its own failures.
-            (Change::BeganToFail, Work::Replication | Work::Move) | (Change::Nothing, _) => false,
+            // Each restart of a leader interrupts its followers, and a brief shortage delays a roll. Moves and mirrors log their failures.
+            (Change::BeganToFail, Work::Replication | Work::Roll | Work::Move | Work::Mirror)
+            | (Change::Nothing, _) => false,
         };
         if !is_logged || !self.node.stall_lines.admits(log_omitted) {
             return;
@@ -138,6 +142,7 @@ fn persists(shard: &Shard, (work, key): &Task, failure: &Failure) -> bool {
                     && reactor::now().saturating_since(failure.last_at) <= fetch_retry_max(shard)
             }
             Work::Move => shard.has_marked_move(key),
+            Work::Roll | Work::Mirror => reactor::now().saturating_since(failure.last_at) <= REPORT_GAP_MAX,
         }
 }
 

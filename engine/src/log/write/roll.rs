@@ -28,6 +28,8 @@ pub(super) struct RollTimer {
     jitter_ms: i64,
     /// The segment became due during a direct write, or while it is reused.
     is_due: bool,
+    /// The error of the last attempt to close the segment, until [`Log::take_roll_failure`] takes it.
+    failure: Option<Box<str>>,
 }
 
 impl RollTimer {
@@ -41,6 +43,7 @@ impl RollTimer {
             created,
             jitter_ms,
             is_due: false,
+            failure: None,
         }
     }
 
@@ -73,6 +76,14 @@ impl Log {
             Err(error) if !is_disk_failure(&error) => Ok(false),
             Err(error) => Err(state.fail("roll", error)),
         }
+    }
+
+    /// The base offset of the active segment and the last error, if its roll has failed since the previous call. Without a disk failure
+    /// the log stays online, and a roll by age has no caller that would see the error.
+    pub fn take_roll_failure(&self) -> Option<(Offset, Box<str>)> {
+        let mut state = self.state_mut();
+        let cause = state.writer.roll.failure.take()?;
+        Some((state.segments.active.base_offset, cause))
     }
 
     /// Closes the active segment unless it is empty. Returns the base offset of the segment that is active then. Waits
@@ -224,6 +235,12 @@ impl State {
 
     /// Closes the active segment and opens a new one that begins at `base_offset`.
     fn roll_at(&mut self, base_offset: Offset, now: Timestamp) -> io::Result<()> {
+        let rolled = self.replace_active(base_offset, now);
+        self.writer.roll.failure = rolled.as_ref().err().map(|error| error.to_string().into());
+        rolled
+    }
+
+    fn replace_active(&mut self, base_offset: Offset, now: Timestamp) -> io::Result<()> {
         debug_assert!(base_offset >= self.end_offset());
         debug_assert!(!self.is_active_file_taken());
         if self.segments.active.base_offset == base_offset {

@@ -208,7 +208,7 @@ const RULES: &[Rule] = &[
     Rule {
         code: "work_stalled",
         status: Status::Degraded,
-        problem: "background work that fails again and again, so replicas stay behind, disks fill or deleted keys stay",
+        problem: "background work that fails again and again, so replicas or mirrors stay behind, disks fill or deleted keys stay",
         action: "mend the cause, of which the broker's log may say more; the work continues by itself",
         find: |seen| {
             any(seen
@@ -292,7 +292,7 @@ const RULES: &[Rule] = &[
             any(affected.map(|(id, count)| format!("{id} ({count} since its start)")))
         },
     },
-    // All reasons about mirrors are notes. None makes it unsafe to stop a broker, so a rolling restart must not wait for them.
+    // These reasons about mirrors are notes. A partition whose copy has failed for a minute is also `work_stalled`.
     Rule {
         code: "mirrors_stopped",
         status: Status::Healthy,

@@ -360,7 +360,7 @@ mod tests {
         }
     }
 
-    /// Breaks in production: a rolling restart waits for a source that is down, or the health says nothing of a diverged standby.
+    /// Breaks in production: each restart of a source degrades its standby, or the health says nothing of a diverged standby.
     #[test]
     fn the_problems_of_mirrors_are_notes() {
         let with = |status: LinkStatus| verdict(|seen| seen.links = vec![status]);

@@ -1,4 +1,4 @@
-//! A scan of all mirror partitions of a shard every second, for the metrics and the broker's log.
+//! A scan of all mirror partitions of a shard every second, for the metrics, the stalls and the broker's log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -8,6 +8,7 @@ use std::time::Duration;
 use mirror::{Problem, ProblemKind};
 use node::metrics::Snapshot;
 use reactor::Task;
+use shard::stalls::Work;
 use shard::{TimeSlice, close_if_unused};
 use types::{LeanCollect, printable};
 use uuid::Uuid;
@@ -148,6 +149,14 @@ impl ShardScan {
                 continue;
             };
             summary.stopped_count += 1;
+            // A pause, a failover and a deletion on the source are somebody's decisions, and a quota only slows the copy.
+            let is_failure = !matches!(problem.kind, ProblemKind::Throttled | ProblemKind::SourceDeleted);
+            if !link.settings.is_paused && entry.role.copies && is_failure {
+                let (end, cause) = (entry.with(|copy| copy.end()), printable::line(&problem.cause));
+                entry
+                    .shard()
+                    .work_failed(Work::Mirror, &entry.key, Some(end), &cause);
+            }
             // The leader that decides a stop logs it.
             if !is_stopped {
                 let concern = (summary.link.clone(), problem.kind);
