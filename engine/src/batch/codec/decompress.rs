@@ -11,15 +11,15 @@ use super::{Codec, CodecError, Strictness, lz4};
 
 /// Any machine decompresses this much, which is four times what a leader accepts by default.
 const AFFORDABLE_BYTES_MIN: usize = 64 << 20;
-/// Compaction holds a batch this many times while it rewrites it.
-const COPIES_MAX: u64 = 3;
+/// Compaction holds a batch three times while it rewrites it, and must leave half of the memory to the rest of the broker.
+const MEMORY_PARTS: u64 = 6;
 
 static AFFORDABLE_BYTES: AtomicUsize = AtomicUsize::new(usize::MAX);
 
 /// Lowers every later bound of decompression in this process to what its memory can hold. A mirror stores batches unchecked, so a few KiB
 /// from the source's producer could otherwise kill the broker after each start.
 pub fn fit_into_memory(memory_bytes: u64) {
-    let bytes = usize::try_from(memory_bytes / COPIES_MAX).unwrap_or(usize::MAX);
+    let bytes = usize::try_from(memory_bytes / MEMORY_PARTS).unwrap_or(usize::MAX);
     AFFORDABLE_BYTES.store(bytes.max(AFFORDABLE_BYTES_MIN), Ordering::Relaxed);
 }
 
