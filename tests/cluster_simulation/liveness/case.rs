@@ -102,6 +102,11 @@ impl Case {
             store: self.store,
             store_lease: STORE_LEASE,
             shards: self.shards,
+            // On such disks, a log that closes between any two requests spends longer on reopening than a seed lasts.
+            properties: match self.fault {
+                Fault::AllDisksSlow => &["ringlog.log.idle.ms=300000"],
+                _ => &[],
+            },
             ..Plan::quiet(self.broker_count(), victim_count * self.role.orders().len())
         }
     }
