@@ -77,8 +77,9 @@ pub fn start_operator(cluster: &mut Cluster, seed: u64, to: StoreKind) -> Proces
     let access = steps::access(cluster);
     let addresses = cluster.addresses();
     cluster.start_client(&format!("operator-{seed}"), async move {
-        loop {
-            let status = ask(&addresses[access.any_broker()].to_string(), StoreAction::Move).await;
+        // It asks the brokers in turn, because each attempt at a machine without power takes a whole timeout.
+        for address in addresses.iter().cycle().skip(access.any_broker()) {
+            let status = ask(&address.to_string(), StoreAction::Move).await;
             if status.is_some_and(|status| status.store == scheme(to) && status.is_settled()) {
                 return;
             }
