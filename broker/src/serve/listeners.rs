@@ -270,10 +270,6 @@ impl OpenListeners {
 
     /// A listener that cannot be opened still requires authentication.
     fn entrances(&self, node: &Node) -> Entrances {
-        let demands_authentication = |security: &ListenerSecurity| {
-            security.requires_authentication()
-                || (node.authorizer.is_some() && security.offers_authentication())
-        };
         let entrance = |open: &Open| Entrance {
             authentication: open.authentication.clone(),
             tls: open.tls.as_ref().map(OfferedTls::server),
@@ -284,7 +280,7 @@ impl OpenListeners {
         };
         Entrances {
             requires_authentication: self.lacks_security
-                || self.settings.security.values().any(demands_authentication),
+                || node.config.protection_with(&self.settings).is_authenticated,
             open: self.open.values().map(entrance).collect(),
         }
     }

@@ -403,8 +403,7 @@ impl BrokerConfig {
         if let Some(registry) = &self.registry
             && let Some(endpoint) = registry.listen.as_ref().filter(|at| !at.is_loopback())
         {
-            let mut listeners = self.listeners.security.values();
-            if !listeners.any(ListenerSecurity::requires_authentication) {
+            if !self.protection().is_authenticated {
                 open.push(format!("{REGISTRY_LISTEN} {endpoint}"));
             } else if registry.tls.is_none() {
                 warnings.push(Warning::Exposed {

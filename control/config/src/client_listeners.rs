@@ -107,7 +107,7 @@ impl ClientListeners {
     }
 
     /// The listeners that other machines can reach.
-    fn remote(&self) -> impl Iterator<Item = &Listener> {
+    pub(super) fn remote(&self) -> impl Iterator<Item = &Listener> {
         self.bound
             .iter()
             .filter(|listener| !listener.endpoint.is_loopback())

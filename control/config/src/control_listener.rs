@@ -3,7 +3,6 @@
 use super::broker::BrokerConfig;
 use super::control_tls::TlsDemand;
 use super::listener::{Endpoint, Listener};
-use super::security::ListenerSecurity;
 use super::settings::Warning;
 use super::store_url::StoreUrl;
 use super::tls::ClientAuth;
@@ -59,12 +58,8 @@ impl BrokerConfig {
             return None;
         };
         let between = self.between_brokers(&self.listeners.bound)?;
-        let has_authentication = self
-            .listeners
-            .security
-            .values()
-            .any(ListenerSecurity::requires_authentication);
-        let is_closed = has_authentication && self.listeners.open().next().is_none();
+        let protection = self.protection();
+        let is_closed = protection.is_authenticated && !protection.has_open_listener;
         let voters = voters.iter().map(|(_, endpoint)| endpoint.host.clone());
         let own = [self.control_endpoint().host, self.advertised_control_host()];
         (self.cluster_secret.is_none() && between.endpoint.is_loopback() && is_closed)

@@ -104,7 +104,7 @@ impl BrokerConfig {
             }
             // Kafka can take such a directory back.
             DirectoryUse::OtherStore | DirectoryUse::Formatted if is_alone => None,
-            DirectoryUse::New if is_alone && config.checks_clients() && config.cluster_secret.is_none() => Some(
+            DirectoryUse::New if is_alone && config.protection().checks_clients() && config.cluster_secret.is_none() => Some(
                 "without ringlog.cluster.secret, a control listener would let strangers in. So this broker is a cluster of its \
                  own, which no other broker can join",
             ),
@@ -158,12 +158,6 @@ impl BrokerConfig {
         if let Some(planned) = &mut self.planned_move {
             planned.from = self.store.clone();
         }
-    }
-
-    /// Whether some clients have to authenticate, or need authorization.
-    fn checks_clients(&self) -> bool {
-        let mut listeners = self.listeners.security.values();
-        self.authorization.is_some() || listeners.any(|security| security.requires_authentication())
     }
 }
 
