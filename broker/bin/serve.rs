@@ -48,7 +48,7 @@ pub struct Serve {
     /// The address for /metrics and the probes (ringlog.admin.listener) [default: 127.0.0.1:9644].
     #[arg(long, value_name = "HOST:PORT")]
     admin: Option<String>,
-    /// Serve a schema registry, on port 8081 of the host of --admin (ringlog.schema.registry).
+    /// Serve a schema registry, on port 8081 of the host of --listen (ringlog.schema.registry).
     #[arg(long)]
     schema_registry: bool,
     /// With --kafka-environment and no other flag: run this command instead of the broker, as a container's entry point does. The -- is

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
+use net::http::is_localhost;
 use net::tls::CertificateDer;
 use net::transport::Transport;
 use reactor::Instant;
@@ -69,6 +70,11 @@ impl Connection {
 
     pub fn is_encrypted(&self) -> bool {
         self.transport.get().is_some_and(Transport::is_encrypted)
+    }
+
+    /// Whether the network can read the connection: it has no TLS, and comes from another machine.
+    pub fn is_overheard(&self) -> bool {
+        !self.is_encrypted() && !is_localhost(self.peer.ip())
     }
 
     /// Lifts the deadline of the current request, and allows further ones. Call it before the service returns its future.

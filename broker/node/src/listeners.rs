@@ -37,6 +37,13 @@ impl Listeners {
         self.lock().advertised.clone()
     }
 
+    /// The names under which clients know this broker.
+    pub fn advertised_hosts(&self) -> Vec<String> {
+        let advertised = self.advertised();
+        let hosts = advertised.iter().map(|one| one.listener.endpoint.host.clone());
+        hosts.collect()
+    }
+
     /// Takes the changes of this broker's configuration. Every shard reports the same ones.
     pub fn configure(&self, overrides: &Overrides) {
         let mut state = self.lock();

@@ -20,7 +20,7 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 
 use admin_api::ClientMetrics;
-use config::{ADMIN_LISTENER, BrokerConfig};
+use config::{ADMIN_LISTENER, BrokerConfig, Protection};
 use futures_util::future::LocalBoxFuture;
 use guard::Verdict;
 use http_server::{Connection, Request, Response};
@@ -32,6 +32,8 @@ use node::machine::http_limits::HttpLimits;
 use node::metrics::Format;
 use question::{Answer, Question};
 use reactor::BackendChoice;
+use scrape::Detail;
+use security::listeners::AuthenticationTable;
 use services::Service;
 use shard::{Shard, ShardId};
 
@@ -70,18 +72,37 @@ impl Port {
         if let Some(refusal) = question::refuse_unfit(&request) {
             return Box::pin(std::future::ready(refusal.into()));
         }
-        let question = Question::of(&request, connection);
+        let question = self.question(&request, connection);
         Box::pin(async move { self.answer(question).await.into() })
     }
 
-    async fn answer(&self, question: Question) -> Answer {
-        match guard::judge(&self.config.admin_security, &question) {
-            Verdict::Admitted => {
-                let found = answer(question, self.life.clone()).await;
-                found.unwrap_or_else(|| Answer::text(404, "not found\n"))
-            }
-            verdict => self.refuse(verdict, question.peer).await,
+    fn question(&self, request: &Request, connection: &Connection) -> Question {
+        let running = self.life.running();
+        let advertised = running.map_or_else(Vec::new, |running| running.node.listeners.advertised_hosts());
+        let own = advertised.iter().chain(self.config.admin_hosts());
+        Question::of(request, connection, own.map(String::as_str))
+    }
+
+    /// The listeners may change while the broker runs.
+    fn protection(&self) -> Protection {
+        match self.life.running() {
+            Some(running) => AuthenticationTable::of(&running.node).entrances().protection,
+            None => self.config.protection(),
         }
+    }
+
+    async fn answer(&self, question: Question) -> Answer {
+        let (security, protection) = (&self.config.admin_security, self.protection());
+        let withheld = match guard::judge(security, protection, &question) {
+            Verdict::Admitted => None,
+            Verdict::Stranger => guard::why_no_names(security, protection, &question),
+            verdict => return self.refuse(verdict, question.peer).await,
+        };
+        let found = match withheld {
+            None => answer(&question, &self.life).await,
+            Some(reason) => answer_without_names(&question, &self.life, reason).await,
+        };
+        found.unwrap_or_else(|| Answer::text(404, "not found\n"))
     }
 
     async fn refuse(&self, verdict: Verdict, peer: SocketAddr) -> Answer {
@@ -108,19 +129,9 @@ impl Port {
     }
 }
 
-async fn answer(question: Question, life: Rc<Life>) -> Option<Answer> {
+async fn answer(question: &Question, life: &Life) -> Option<Answer> {
     match question.path.as_str() {
-        "/metrics" => {
-            let format = Format::accepted(&question.accept);
-            Some(match scrape::scrape(&life, format).await {
-                Ok(text) => Answer {
-                    status: 200,
-                    content_type: format.content_type(),
-                    body: text,
-                },
-                Err(error) => Answer::text(503, format!("{error}\n")),
-            })
-        }
+        "/metrics" => Some(metrics(question, life, Detail::Names).await),
         "/metrics/clients" => {
             let page = life
                 .running()
@@ -137,7 +148,7 @@ async fn answer(question: Question, life: Rc<Life>) -> Option<Answer> {
             (stage, _) => Answer::text(200, format!("ok\n{}\n", stage.unwrap_or_default())),
         }),
         "/ready" => Some(probed(life.readiness())),
-        "/in-sync" => Some(match in_sync::check(&life).await {
+        "/in-sync" => Some(match in_sync::check(life).await {
             Ok(readiness) => probed(readiness),
             Err(error) => Answer::text(503, format!("{error}\n")),
         }),
@@ -151,6 +162,34 @@ async fn answer(question: Question, life: Rc<Life>) -> Option<Answer> {
                 None => Answer::text(503, format!("{}\n", life.start().unwrap_or_default())),
             })
         }
+    }
+}
+
+/// Only probes and totals are served, so a new page is closed to strangers. `reason` is the text of a refusal.
+async fn answer_without_names(question: &Question, life: &Life, reason: String) -> Option<Answer> {
+    if question.path == "/metrics" {
+        return Some(metrics(question, life, Detail::Totals).await);
+    }
+    if !question.is_probe() {
+        return Some(Answer::text(403, reason));
+    }
+    // The first line has the result. Further ones quote errors, which may name topics.
+    let mut probe = answer(question, life).await?;
+    if let Some(end) = probe.body.find('\n') {
+        probe.body.truncate(end + 1);
+    }
+    Some(probe)
+}
+
+async fn metrics(question: &Question, life: &Life, detail: Detail) -> Answer {
+    let format = Format::accepted(&question.accept);
+    match scrape::scrape(life, format, detail).await {
+        Ok(text) => Answer {
+            status: 200,
+            content_type: format.content_type(),
+            body: text,
+        },
+        Err(error) => Answer::text(503, format!("{error}\n")),
     }
 }
 

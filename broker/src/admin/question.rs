@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use http_server::{Connection, Request, Response};
 use hyper::header::{self, HeaderValue};
 use hyper::{Method, StatusCode};
+use net::http::Origin;
 use types::Principal;
 
 const HEAD_BYTES_MAX: usize = 8 * 1024;
@@ -22,6 +23,12 @@ pub struct Question {
     /// The client's certificate, if it has shown one.
     pub principal: Principal,
     pub peer: SocketAddr,
+    /// The client runs on this machine.
+    pub is_local: bool,
+    /// The network can read the connection.
+    pub is_overheard: bool,
+    /// The name in the header `Host`, if it is none of this broker's.
+    pub foreign_host: Option<String>,
 }
 
 /// A response.
@@ -33,7 +40,12 @@ pub struct Answer {
 }
 
 impl Question {
-    pub fn of(request: &Request, connection: &Connection) -> Question {
+    pub fn of<'a>(
+        request: &Request,
+        connection: &Connection,
+        own_hosts: impl Iterator<Item = &'a str>,
+    ) -> Question {
+        let origin = Origin::of(request.method(), request.headers());
         let values = |name| {
             let found = request.headers().get_all(name).into_iter();
             found.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned())
@@ -45,7 +57,14 @@ impl Question {
             accept: values(header::ACCEPT).collect::<Vec<_>>().join(","),
             principal: connection.principal(),
             peer: connection.peer,
+            is_local: origin.is_local(connection.peer.ip()),
+            is_overheard: connection.is_overheard(),
+            foreign_host: origin.foreign_host(own_hosts).map(str::to_owned),
         }
+    }
+
+    pub fn is_probe(&self) -> bool {
+        ["/health", "/ready", "/in-sync"].contains(&self.path.as_str())
     }
 }
 

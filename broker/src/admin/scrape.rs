@@ -18,6 +18,17 @@ use types::{PartitionId, TopicIdPartition};
 
 use super::{Life, Running, cluster, followers, lag, process, racks, share_groups};
 
+/// The labels that name a topic, a group or a client. A new label with such a name belongs here.
+const NAMING_LABELS: [&str; 5] = ["topic", "group", "user", "client_id", "software"];
+
+/// How much a scrape shows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Detail {
+    Names,
+    /// All metrics, added up over topics, groups and clients.
+    Totals,
+}
+
 /// Why a scrape failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ScrapeError {
@@ -28,7 +39,7 @@ pub enum ScrapeError {
 }
 
 /// The metrics that are available: all of them once the shards run.
-pub async fn scrape(life: &Life, format: Format) -> Result<String, ScrapeError> {
+pub async fn scrape(life: &Life, format: Format, detail: Detail) -> Result<String, ScrapeError> {
     let mut all = Snapshot::default();
     all.gauge(
         "build_info",
@@ -59,6 +70,13 @@ pub async fn scrape(life: &Life, format: Format) -> Result<String, ScrapeError> 
         Some(running) => broker(&running, &mut all).await?,
         None => tracing::debug!("scrape before the shards have started"),
     }
+    let has_withheld = detail == Detail::Totals && all.remove_labels(&NAMING_LABELS);
+    all.gauge(
+        "names_withheld",
+        "1 if this scrape has totals in place of the series of topics, groups and clients.",
+        &[],
+        f64::from(u8::from(has_withheld)),
+    );
     Ok(render(all, process::collect().await, format)?)
 }
 

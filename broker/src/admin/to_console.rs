@@ -8,10 +8,8 @@ use futures_util::future::LocalBoxFuture;
 use http_server::{Connection, Request, Response};
 use hyper::header::{HeaderValue, LOCATION, RETRY_AFTER};
 use hyper::{Method, StatusCode};
-use security::listeners::AuthenticationTable;
 
 use super::guard::{self, Verdict};
-use super::question::Question;
 use super::{Port, Stage};
 use crate::console::{self, Readiness};
 
@@ -36,23 +34,24 @@ impl Port {
                 .insert(LOCATION, HeaderValue::from_static("console/"));
             return Box::pin(ready(moved));
         }
-        let security = &self.config.admin_security;
-        let verdict = guard::judge(security, &Question::of(&request, connection));
+        let (security, protection) = (&self.config.admin_security, self.protection());
+        let question = self.question(&request, connection);
+        // The console has no totals to fall back on.
+        let verdict = match guard::needs_tls(security, protection, &question) {
+            true => Verdict::NeedsTls,
+            false => guard::judge(security, protection, &question),
+        };
+        let has_passed_guard = matches!(verdict, Verdict::Admitted | Verdict::Stranger);
         let readiness = match self.life.stage() {
             // The cluster's authentication replaces the guard of the port.
-            Stage::Open(running)
-                if verdict != Verdict::Admitted
-                    && !AuthenticationTable::of(&running.node)
-                        .entrances()
-                        .requires_authentication =>
-            {
+            Stage::Open(_) if !has_passed_guard && !protection.is_authenticated => {
                 let peer = connection.peer;
                 return Box::pin(async move { self.refuse(verdict, peer).await.into() });
             }
             Stage::Open(running) => Readiness::Open {
                 node: running.node,
                 main: running.main,
-                has_passed_guard: verdict == Verdict::Admitted,
+                has_passed_guard,
             },
             // The details are those of `/health`.
             _ if security.is_open() => Readiness::Closed(self.life.start().unwrap_or_default()),

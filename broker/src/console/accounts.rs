@@ -18,11 +18,10 @@ use super::broker::LocalBroker;
 
 /// Whether this browser may send a password.
 pub fn passwords(entrances: &Entrances, browser: &Browser) -> Passwords {
-    let is_overheard = !browser.is_encrypted && !browser.is_at_localhost();
     let has_certificates = |entrance: &Entrance| {
         entrance.needs_certificate || (entrance.authentication.is_none() && entrance.tls.is_some())
     };
-    if is_overheard && entrances.encrypt(ListenerAuthentication::take_passwords) {
+    if browser.is_overheard && entrances.encrypt(ListenerAuthentication::take_passwords) {
         Passwords::NeedTls
     } else if !entrances.password_ways(&browser.certificates).is_empty() {
         Passwords::Accepted

@@ -29,9 +29,7 @@ impl Broker for LocalBroker {
     }
 
     fn advertised_hosts(&self) -> Vec<String> {
-        let advertised = self.node.listeners.advertised();
-        let hosts = advertised.iter().map(|one| one.listener.endpoint.host.clone());
-        hosts.collect()
+        self.node.listeners.advertised_hosts()
     }
 
     fn address(&self) -> String {

@@ -68,6 +68,7 @@ impl Console {
             browser: Browser {
                 address: connection.peer,
                 is_encrypted: connection.is_encrypted(),
+                is_overheard: connection.is_overheard(),
                 certificates: connection.certificates(),
                 has_passed_guard: matches!(
                     readiness,

@@ -278,9 +278,11 @@ impl OpenListeners {
                 .as_ref()
                 .is_some_and(ListenerSecurity::needs_certificate),
         };
+        let mut protection = node.config.protection_with(&self.settings);
+        protection.is_authenticated |= self.lacks_security;
         Entrances {
-            requires_authentication: self.lacks_security
-                || node.config.protection_with(&self.settings).is_authenticated,
+            requires_authentication: protection.is_authenticated,
+            protection,
             open: self.open.values().map(entrance).collect(),
         }
     }

@@ -1,22 +1,29 @@
 //! Access control for the pages of the admin port.
 
+use super::broker::BrokerConfig;
 use super::error::ConfigError;
+use super::protection::Protection;
 use super::read::Reader;
 use super::security::SecurityProtocol;
 use super::tls::{ClientAuth, ListenerTls, Secret};
 
 /// The name of the admin port where listeners have one. Those of clients are in upper case.
 pub const ADMIN_LISTENER: &str = "admin";
+pub(super) const ADMIN_PROTOCOL: &str = "ringlog.admin.security.protocol";
 
 /// The security of the admin port.
 #[derive(Clone, Debug, Default)]
 pub struct AdminSecurity {
     /// `None`: plain HTTP.
     pub tls: Option<ListenerTls>,
+    /// The operator has chosen plain HTTP, so it also serves an encrypted cluster.
+    pub allows_plaintext: bool,
     /// Name and password for HTTP's basic authentication.
     pub user: Option<(String, Secret)>,
     /// `/health`, `/ready` and `/in-sync` need no authentication.
     pub has_open_probes: bool,
+    /// `ringlog.admin.remote.open`
+    pub is_open_to_remote: bool,
 }
 
 impl AdminSecurity {
@@ -30,23 +37,51 @@ impl AdminSecurity {
         if user.as_ref().is_some_and(|user| user.contains(':')) {
             return conflict("ringlog.admin.user must not contain a colon: HTTP cannot send it.");
         }
-        let protocol = broker.text("ringlog.admin.security.protocol");
+        let protocol = broker.text(ADMIN_PROTOCOL);
         let has_tls = protocol.as_deref() == Some(SecurityProtocol::Ssl.name());
         let tls = has_tls.then(|| ListenerTls::of_listener(broker, ADMIN_LISTENER, SecurityProtocol::Ssl));
-        Ok(AdminSecurity {
+        let security = AdminSecurity {
             tls: tls.transpose()?,
+            allows_plaintext: protocol.is_some() && !has_tls,
             user: user.zip(password.map(Secret::new)),
             has_open_probes: broker.boolean("ringlog.admin.probes.open"),
-        })
+            is_open_to_remote: broker.boolean("ringlog.admin.remote.open"),
+        };
+        if security.is_open_to_remote && !security.is_open() {
+            return conflict(
+                "ringlog.admin.remote.open has no effect, because the admin port asks for a password or a certificate: remove it.",
+            );
+        }
+        Ok(security)
     }
 
     pub fn client_auth(&self) -> ClientAuth {
         self.tls.as_ref().map_or(ClientAuth::None, |tls| tls.client_auth)
     }
 
-    /// Whether anybody who reaches the port may read its pages.
+    /// Whether the port asks for neither a password nor a certificate.
     pub fn is_open(&self) -> bool {
         self.user.is_none() && self.client_auth() == ClientAuth::None
+    }
+
+    /// Whether the port would be the one way in plain text into an encrypted cluster.
+    pub fn lacks_tls(&self, protection: Protection) -> bool {
+        protection.is_encrypted && self.tls.is_none() && !self.allows_plaintext
+    }
+
+    /// Whether other machines get the names of topics, groups and clients without a login. By default they do only if a listener tells
+    /// them as much.
+    pub fn shows_names_to_all(&self, protection: Protection) -> bool {
+        let are_public = protection.has_open_listener && !protection.checks_clients();
+        self.is_open_to_remote || (are_public && !self.lacks_tls(protection))
+    }
+}
+
+impl BrokerConfig {
+    /// The names of the admin port in the header `Host`, besides the advertised ones.
+    pub fn admin_hosts(&self) -> impl Iterator<Item = &String> {
+        let bound = self.admin_listener.iter().map(|endpoint| &endpoint.host);
+        bound.chain(&self.console.hosts)
     }
 }
 
@@ -56,7 +91,7 @@ fn conflict<T>(text: &str) -> Result<T, ConfigError> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{BrokerConfig, Settings};
+    use super::super::Settings;
     use super::*;
 
     fn start(file: &str) -> Result<(AdminSecurity, Vec<String>), String> {
@@ -90,6 +125,10 @@ mod tests {
         for (file, says) in [
             ("ringlog.admin.user=prom", "together"),
             ("ringlog.admin.password=p", "together"),
+            (
+                "ringlog.admin.user=prom\nringlog.admin.password=geheim\nringlog.admin.remote.open=true",
+                "remote.open has no effect",
+            ),
             ("ringlog.admin.user=a:b\nringlog.admin.password=geheim", "colon"),
             ("ringlog.admin.security.protocol=SSL", "Listener admin"),
             ("ringlog.admin.security.protocol=SASL_SSL", "PLAINTEXT, SSL"),
@@ -102,8 +141,9 @@ mod tests {
     #[test]
     fn an_open_port_is_announced() {
         let said = |file: &str| start(file).unwrap().1;
+        assert_eq!(said("ringlog.admin.listener=:9644"), Vec::<String>::new());
         assert_eq!(
-            said("ringlog.admin.listener=:9644"),
+            said("ringlog.admin.listener=:9644\nringlog.admin.remote.open=true"),
             [
                 "clients on other machines need no authentication: ringlog.admin.listener :9644. See docs/operate/secure-cluster.md"
             ]
@@ -112,6 +152,17 @@ mod tests {
         assert_eq!(
             said(user),
             ["listener admin: HTTP without TLS shows passwords to everybody on the network"]
+        );
+        let encrypted = format!("{KEY}{user}\nlisteners=SSL://:1\nssl.client.auth=required");
+        assert_eq!(
+            said(&encrypted),
+            [
+                "listener admin rejects other machines, because the cluster is encrypted: set ringlog.admin.security.protocol=SSL"
+            ]
+        );
+        assert_eq!(
+            said(&format!("{encrypted}\n{ADMIN_PROTOCOL}=PLAINTEXT")),
+            said(user)
         );
     }
 }

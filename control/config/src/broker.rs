@@ -3,7 +3,7 @@
 use std::fmt;
 use std::path::PathBuf;
 
-use super::admin::{ADMIN_LISTENER, AdminSecurity};
+use super::admin::{ADMIN_LISTENER, ADMIN_PROTOCOL, AdminSecurity};
 use super::authorization::{self, Authorization};
 use super::client_listeners::ClientListeners;
 use super::console::ConsoleSettings;
@@ -13,7 +13,7 @@ use super::inter_broker;
 use super::layers::Layers;
 use super::mirror_config::MirrorConfig;
 use super::read::Reader;
-use super::registry::{REGISTRY_LISTEN, REGISTRY_LISTENER, RegistryConfig};
+use super::registry::{REGISTRY_LISTEN, REGISTRY_LISTENER, REGISTRY_PROTOCOL, RegistryConfig};
 use super::remote_store::{RemoteConfig, SYSTEM_ENABLE};
 use super::roles::Roles;
 use super::rules;
@@ -388,29 +388,39 @@ impl BrokerConfig {
     /// The warnings about the security of all listeners, the admin port included.
     fn security_warnings(&self) -> Vec<Warning> {
         let mut warnings: Vec<Warning> = self.listeners.exposed().collect();
-        let admin = &self.admin_security;
-        if admin.user.is_some() && admin.tls.is_none() && self.admin_port_is_remote() {
-            warnings.push(Warning::Exposed {
-                listener: ADMIN_LISTENER.to_owned(),
-                protocol: "HTTP",
-                secrets: "passwords",
-            });
+        let mut open: Vec<String> = self.listeners.open().collect();
+        let (admin, protection) = (&self.admin_security, self.protection());
+        let exposed = |listener: &str| Warning::Exposed {
+            listener: listener.to_owned(),
+            protocol: "HTTP",
+            secrets: "passwords",
+        };
+        if let Some(endpoint) = self.admin_listener.as_ref().filter(|at| !at.is_loopback()) {
+            if admin.is_open() && admin.shows_names_to_all(protection) {
+                open.push(format!("ringlog.admin.listener {endpoint}"));
+            } else if admin.user.is_some() && admin.lacks_tls(protection) {
+                warnings.push(Warning::NeedsTls {
+                    listener: ADMIN_LISTENER,
+                    property: ADMIN_PROTOCOL,
+                });
+            } else if admin.user.is_some() && admin.tls.is_none() {
+                warnings.push(exposed(ADMIN_LISTENER));
+            }
         }
-        let admin = self.admin_listener.iter();
-        let admin = admin.filter(|_| self.admin_port_is_remote() && self.admin_security.is_open());
-        let admin = admin.map(|endpoint| format!("ringlog.admin.listener {endpoint}"));
-        let mut open: Vec<String> = self.listeners.open().chain(admin).collect();
         if let Some(registry) = &self.registry
             && let Some(endpoint) = registry.listen.as_ref().filter(|at| !at.is_loopback())
         {
-            if !self.protection().is_authenticated {
+            // The passwords of an encrypted cluster never cross the network in plain text.
+            let allows_plaintext = registry.allows_plaintext && !protection.is_authenticated;
+            if registry.tls.is_none() && protection.is_encrypted && !allows_plaintext {
+                warnings.push(Warning::NeedsTls {
+                    listener: REGISTRY_LISTENER,
+                    property: REGISTRY_PROTOCOL,
+                });
+            } else if !protection.is_authenticated {
                 open.push(format!("{REGISTRY_LISTEN} {endpoint}"));
             } else if registry.tls.is_none() {
-                warnings.push(Warning::Exposed {
-                    listener: REGISTRY_LISTENER.to_owned(),
-                    protocol: "HTTP",
-                    secrets: "passwords",
-                });
+                warnings.push(exposed(REGISTRY_LISTENER));
             }
         }
         if !open.is_empty() {
@@ -432,12 +442,6 @@ impl BrokerConfig {
         };
         let ignoring = self.listeners.security.iter().filter(ignores_it);
         ignoring.map(|(name, _)| name.clone()).collect()
-    }
-
-    /// Whether other machines reach the admin port.
-    fn admin_port_is_remote(&self) -> bool {
-        let listener = self.admin_listener.as_ref();
-        listener.is_some_and(|endpoint| !endpoint.is_loopback())
     }
 
     /// Uses the node id of the data directory, unless the operator has set one.

@@ -12,7 +12,6 @@ use super::environment::Environment;
 use super::error::ConfigError;
 use super::properties;
 use super::property::Owner;
-use super::registry::{REGISTRY_LISTEN, REGISTRY_PORT};
 use super::roles::Roles;
 use super::rules;
 use super::sasl;
@@ -107,10 +106,6 @@ impl Settings {
         // The pages name topics and groups, which a broker with authentication or authorization hides from strangers.
         if self.is_open_to_all() {
             self.add_default("ringlog.admin.listener", ":9644");
-        }
-        // The registry has the authentication and authorization of the listeners, so it is as reachable as they are.
-        if reader(self).boolean("ringlog.schema.registry") {
-            self.add_default(REGISTRY_LISTEN, &format!(":{REGISTRY_PORT}"));
         }
     }
 

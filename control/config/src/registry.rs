@@ -4,6 +4,7 @@ use super::admin::AdminSecurity;
 use super::error::ConfigError;
 use super::listener::Endpoint;
 use super::read::Reader;
+use super::rules;
 use super::security::SecurityProtocol;
 use super::tls::ListenerTls;
 
@@ -11,7 +12,7 @@ use super::tls::ListenerTls;
 pub const REGISTRY_LISTENER: &str = "registry";
 pub const REGISTRY_LISTEN: &str = "ringlog.schema.registry.listen";
 /// Confluent's.
-pub(super) const REGISTRY_PORT: u16 = 8081;
+const REGISTRY_PORT: u16 = 8081;
 pub(super) const REGISTRY_PROTOCOL: &str = "ringlog.schema.registry.security.protocol";
 
 #[derive(Clone, Debug)]
@@ -20,6 +21,8 @@ pub struct RegistryConfig {
     pub listen: Option<Endpoint>,
     /// `None`: plain HTTP.
     pub tls: Option<ListenerTls>,
+    /// The operator has chosen plain HTTP, so it also serves an encrypted cluster.
+    pub allows_plaintext: bool,
     /// Further names in the header `Host`. `*` stands for all.
     pub hosts: Vec<String>,
 }
@@ -43,21 +46,25 @@ impl RegistryConfig {
         Ok(Some(RegistryConfig {
             listen: match broker.text(REGISTRY_LISTEN) {
                 Some(text) => Endpoint::parse(&text).ok(),
-                None => Some(beside_admin_port(broker)),
+                None => beside_listeners(broker),
             },
+            allows_plaintext: tls.is_none() && broker.text(REGISTRY_PROTOCOL).is_some(),
             tls,
             hosts: broker.list("ringlog.schema.registry.hosts").unwrap_or_default(),
         }))
     }
 }
 
-fn beside_admin_port(broker: &Reader<'_>) -> Endpoint {
-    let admin = broker.text("ringlog.admin.listener");
-    let admin = admin.and_then(|text| Endpoint::parse(&text).ok());
-    Endpoint {
-        host: admin.map_or_else(|| "127.0.0.1".to_owned(), |admin| admin.host),
+/// The registry admits the users of the listeners, so it is as reachable as the widest of them, and no more.
+fn beside_listeners(broker: &Reader<'_>) -> Option<Endpoint> {
+    let endpoints = rules::served_listeners(broker)
+        .into_iter()
+        .map(|listener| listener.endpoint);
+    let widest = endpoints.min_by_key(|at| (at.is_loopback(), !(at.host.is_empty() || at.is_wildcard())))?;
+    Some(Endpoint {
+        host: widest.host,
         port: REGISTRY_PORT,
-    }
+    })
 }
 
 #[cfg(test)]
@@ -78,16 +85,21 @@ mod tests {
 
     /// Breaks in production: the registry opens a port that the operator does not expect.
     #[test]
-    fn the_port_is_beside_the_admin_port() {
+    fn the_port_is_beside_the_listeners() {
         assert!(start("ringlog.schema.registry.listen=:8081").0.is_none());
         for (file, address) in [
             ("", Some("127.0.0.1:8081")),
-            ("ringlog.admin.listener=[::1]:1", Some("[::1]:8081")),
-            ("ringlog.admin.listener=none", Some("127.0.0.1:8081")),
+            ("ringlog.admin.listener=:9644", Some("127.0.0.1:8081")),
+            ("listeners=PLAINTEXT://[::1]:1", Some("[::1]:8081")),
+            (
+                "listeners=PLAINTEXT://127.0.0.1:1,SSL://10.0.0.1:2",
+                Some("10.0.0.1:8081"),
+            ),
+            ("listeners=PLAINTEXT://10.0.0.1:1,SSL://:2", Some(":8081")),
             ("ringlog.schema.registry.listen=:80", Some(":80")),
             ("ringlog.schema.registry.listen=none", None),
         ] {
-            let listen = start(&format!("{ON}{file}")).0.unwrap().listen;
+            let listen = start(&format!("{ON}{KEY}{file}")).0.unwrap().listen;
             assert_eq!(listen.map(|at| at.to_string()).as_deref(), address, "{file}");
         }
     }
@@ -102,6 +114,22 @@ mod tests {
             let (registry, warnings) = start(&format!("{ON}{KEY}{file}"));
             assert_eq!(registry.unwrap().tls.is_some(), has_tls, "{file}");
             assert!(warnings.is_empty(), "{warnings:?}");
+        }
+    }
+
+    /// Breaks in production: the serializers of an encrypted cluster are rejected, and the broker's log has no remedy.
+    #[test]
+    fn plain_http_in_an_encrypted_cluster_needs_a_property() {
+        let encrypted = format!("{ON}{KEY}listeners=SSL://:1\n");
+        let names_remedy = |file: &str| {
+            let remedy = format!("set {REGISTRY_PROTOCOL}=SSL");
+            start(file).1.iter().any(|warning| warning.contains(&remedy))
+        };
+        assert!(names_remedy(&encrypted));
+        for protocol in ["SSL", "PLAINTEXT"] {
+            assert!(!names_remedy(&format!(
+                "{encrypted}{REGISTRY_PROTOCOL}={protocol}"
+            )));
         }
     }
 

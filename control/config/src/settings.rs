@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
-use super::admin::ADMIN_LISTENER;
+use super::admin::{ADMIN_LISTENER, ADMIN_PROTOCOL};
 use super::bitnami::Bitnami;
 use super::broker::FirstUser;
 use super::control_tls::ControlTls;
@@ -115,6 +115,12 @@ pub enum Warning {
         protocol: &'static str,
         /// The kinds of secrets that the listener exposes.
         secrets: &'static str,
+    },
+    /// An HTTP port of an encrypted cluster has no TLS, so it serves only this machine.
+    NeedsTls {
+        listener: &'static str,
+        /// The property that gives it TLS.
+        property: &'static str,
     },
     /// Other machines reach these listeners, and need no authentication.
     Open {
@@ -378,7 +384,7 @@ impl Settings {
     fn serves(&self, listener: &str) -> bool {
         let broker = Reader::broker(Layers::started_with(&self.values));
         let http_protocol = match listener {
-            ADMIN_LISTENER => broker.text("ringlog.admin.security.protocol"),
+            ADMIN_LISTENER => broker.text(ADMIN_PROTOCOL),
             REGISTRY_LISTENER => broker.text(REGISTRY_PROTOCOL),
             _ => None,
         };
@@ -589,6 +595,12 @@ impl fmt::Display for Warning {
                 write!(
                     f,
                     "listener {listener}: {protocol} without TLS shows {secrets} to everybody on the network"
+                )
+            }
+            Warning::NeedsTls { listener, property } => {
+                write!(
+                    f,
+                    "listener {listener} rejects other machines, because the cluster is encrypted: set {property}=SSL"
                 )
             }
             Warning::Open { listeners } => {

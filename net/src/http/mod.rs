@@ -6,6 +6,6 @@ mod page;
 mod tls_connector;
 mod web_server;
 
-pub use origin::Origin;
+pub use origin::{Origin, is_localhost, is_private_name};
 pub use page::{HttpError, PageRequest, Response, get_page};
 pub use web_server::{Form, WebError, ask_url};

@@ -69,6 +69,7 @@ impl Probe {
                     401 => "requires authentication: give --command-config with ringlog.admin.user and ringlog.admin.password, which \
                             other machines get only with --tls, or set ringlog.admin.probes.open=true on the broker"
                         .to_owned(),
+                    403 => format!("rejects the request: {}", body.trim_end()),
                     404 => format!("has no {path}: it runs an earlier release, or is another server"),
                     status => format!("answers {path} with the HTTP status {status}"),
                 }

@@ -115,7 +115,7 @@ impl LagHistory {
     /// Adds the time lags of the last sample to a scrape.
     pub fn collect(&self, out: &mut Snapshot) {
         self.visit_last_ages(&mut |group, topic, age| {
-            out.gauge(
+            out.peak(
                 "group_lag_seconds",
                 "Age of the oldest record that a group has not committed.",
                 &[("group", group), ("topic", topic)],

@@ -132,16 +132,36 @@ impl Snapshot {
                 samples: BTreeMap::new(),
             });
             for (labels, sample) in family.samples {
-                match (mine.samples.get_mut(&labels), sample) {
-                    (Some(Sample::Counter(sum)), Sample::Counter(value)) => *sum += value,
-                    (Some(Sample::Seconds(sum)), Sample::Seconds(value)) => *sum += value,
-                    (Some(Sample::Gauge(sum)), Sample::Gauge(value)) => *sum += value,
-                    (Some(Sample::Peak(most)), Sample::Peak(value)) => *most = most.max(value),
-                    (Some(Sample::Histogram(sum)), Sample::Histogram(value)) => sum.merge(&value),
-                    (_, sample) => {
-                        mine.samples.insert(labels, sample);
-                    }
-                }
+                mine.add(labels, sample);
+            }
+        }
+    }
+
+    /// Removes these labels, and adds up the samples that only they told apart. Returns whether any sample had one.
+    pub fn remove_labels(&mut self, names: &[&'static str]) -> bool {
+        let mut has_removed = false;
+        for family in self.families.values_mut() {
+            for (mut labels, sample) in std::mem::take(&mut family.samples) {
+                let count = labels.len();
+                labels.retain(|(name, _)| !names.contains(name));
+                has_removed |= labels.len() < count;
+                family.add(labels, sample);
+            }
+        }
+        has_removed
+    }
+}
+
+impl Family {
+    fn add(&mut self, labels: Labels, sample: Sample) {
+        match (self.samples.get_mut(&labels), sample) {
+            (Some(Sample::Counter(sum)), Sample::Counter(value)) => *sum += value,
+            (Some(Sample::Seconds(sum)), Sample::Seconds(value)) => *sum += value,
+            (Some(Sample::Gauge(sum)), Sample::Gauge(value)) => *sum += value,
+            (Some(Sample::Peak(most)), Sample::Peak(value)) => *most = most.max(value),
+            (Some(Sample::Histogram(sum)), Sample::Histogram(value)) => sum.merge(&value),
+            (_, sample) => {
+                self.samples.insert(labels, sample);
             }
         }
     }
@@ -219,6 +239,28 @@ fn with_empty_braces(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Breaks in production: a stranger reads the names of topics, or alerts on the totals are wrong.
+    #[test]
+    fn samples_without_a_label_become_totals() {
+        let mut all = Snapshot::default();
+        for (topic, value) in [("orders", 2.0), ("salaries", 3.0)] {
+            let labels = [("link", "old"), ("topic", topic)];
+            all.gauge("mirror_lag_records", "Offsets behind.", &labels, value);
+            all.peak("mirror_lag_seconds", "Time behind.", &labels, value);
+        }
+        assert!(!all.remove_labels(&["group"]) && all.remove_labels(&["group", "topic"]));
+        let text = render(all, Snapshot::default(), Format::OpenMetrics).unwrap();
+        assert!(!text.contains("orders") && !text.contains("salaries"), "{text}");
+        assert!(
+            text.contains("ringlog_mirror_lag_records{link=\"old\"} 5.0"),
+            "{text}"
+        );
+        assert!(
+            text.contains("ringlog_mirror_lag_seconds{link=\"old\"} 3.0"),
+            "{text}"
+        );
+    }
 
     /// Breaks in production: metrics of only one shard, or a scrape that Prometheus rejects.
     #[test]

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use config::Protection;
 use net::tls::{CertificateDer, TlsServer};
 use types::{Principal, SaslMechanism};
 
@@ -11,6 +12,8 @@ use super::ListenerAuthentication;
 pub struct Entrances {
     /// A listener requires authentication, or offers it and authorization depends on it.
     pub requires_authentication: bool,
+    /// The protection with the listeners as they are now.
+    pub protection: Protection,
     pub open: Vec<Entrance>,
 }
 
@@ -27,6 +30,12 @@ impl Default for Entrances {
     fn default() -> Entrances {
         Entrances {
             requires_authentication: true,
+            protection: Protection {
+                is_encrypted: true,
+                is_authenticated: true,
+                is_authorized: true,
+                has_open_listener: false,
+            },
             open: Vec::new(),
         }
     }
@@ -35,7 +44,8 @@ impl Default for Entrances {
 impl Entrances {
     /// Whether these secrets of the cluster travel in TLS. An HTTP port must then not take them in the clear.
     pub fn encrypt(&self, takes_them: fn(&ListenerAuthentication) -> bool) -> bool {
-        let mut encrypted = self.open.iter().filter(|entrance| entrance.tls.is_some());
+        let is_encrypted = |entrance: &&Entrance| self.protection.is_encrypted || entrance.tls.is_some();
+        let mut encrypted = self.open.iter().filter(is_encrypted);
         encrypted.any(|entrance| entrance.authentication.as_deref().is_some_and(takes_them))
     }
 

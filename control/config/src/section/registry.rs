@@ -14,13 +14,14 @@ pub(super) const SECTION: Section = Section {
             .flag("--schema-registry")
             .doc("Whether the broker runs the schema registry, on the topic _schemas. false: _schemas is an ordinary topic."),
         string("ringlog.schema.registry.listen").endpoint_or_none().doc(
-            "Address of the registry's REST API; unset: the host of ringlog.admin.listener, port 8081; none: not served.",
+            "Address of the registry's REST API; unset: port 8081 of the widest address in listeners; none: not served.",
         ),
         string("ringlog.schema.registry.security.protocol")
             .one_of(&["PLAINTEXT", "SSL"])
             .doc(
                 "SSL: the registry is served over HTTPS only, with the ssl properties of the broker, or its own ones with the \
-                 prefix listener.name.registry. Unset: the registry has the TLS of the admin port.",
+                 prefix listener.name.registry. PLAINTEXT: HTTP, also in an encrypted cluster. Unset: the TLS of the admin port, without \
+                 which an encrypted cluster rejects other machines.",
             ),
         list("ringlog.schema.registry.hosts").default("").doc(
             "Host names under which clients reach a registry without authentication, besides IP addresses, the names of this broker's \

@@ -26,11 +26,11 @@ pub(super) const SECTION: Section = Section {
             .flag("--admin")
             .doc("Address of the console, /metrics, /health, /ready, /in-sync and /groups/GROUP; none: not served."),
         string("ringlog.admin.security.protocol")
-            .default("PLAINTEXT")
             .one_of(&["PLAINTEXT", "SSL"])
             .doc(
                 "SSL: these pages are served over HTTPS only. The port has the ssl properties of the broker, or its own ones with \
-                 the prefix listener.name.admin.",
+                 the prefix listener.name.admin. PLAINTEXT: HTTP, also in an encrypted cluster. Unset: HTTP, over which an encrypted \
+                 cluster gives other machines only probes and totals.",
             ),
         string("ringlog.admin.user").doc(
             "User name that these pages ask for (HTTP basic authentication); needs ringlog.admin.password. Unset: none. With \
@@ -40,6 +40,10 @@ pub(super) const SECTION: Section = Section {
         boolean("ringlog.admin.probes.open")
             .default("false")
             .doc("Whether /health, /ready and /in-sync can be read without user and password."),
+        boolean("ringlog.admin.remote.open").default("false").doc(
+            "Whether these pages name topics, groups and clients to other machines without a login, also over HTTP. false: only if a \
+             listener tells every client as much.",
+        ),
         string("ringlog.console")
             .default("on")
             .one_of(&["on", "read-only", "off"])
@@ -53,8 +57,9 @@ pub(super) const SECTION: Section = Section {
              and make all changes that an anonymous client can.",
         ),
         list("ringlog.console.hosts").default("").doc(
-            "Host names under which browsers open the console, besides localhost, IP addresses and the names of this broker's \
-             listeners; *: all. Other names are refused, because a foreign web page can point its own name at this broker.",
+            "Host names of the admin port, besides localhost, IP addresses and the names of this broker's listeners; *: all. Other \
+             names get no console, and without a login only probes and totals, because a foreign web page can point its own name at \
+             this broker.",
         ),
         long("ringlog.console.session.idle.ms")
             .default("1800000")

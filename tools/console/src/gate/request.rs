@@ -1,7 +1,7 @@
 //! A request, as the broker passes it to the console's thread.
 
 use std::io;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
 
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
@@ -25,17 +25,12 @@ pub struct Request {
 pub struct Browser {
     pub address: SocketAddr,
     pub is_encrypted: bool,
+    /// The network can read the connection.
+    pub is_overheard: bool,
     /// The browser's certificate, followed by the issuers. The browser has proved that it has the key.
     pub certificates: Vec<CertificateDer<'static>>,
     /// The browser has passed the admin port's own check of a user or a certificate.
     pub has_passed_guard: bool,
-}
-
-impl Browser {
-    /// Not all of loopback: the proxy of a service mesh delivers the requests of other pods from an address such as 127.0.0.6.
-    pub fn is_at_localhost(&self) -> bool {
-        self.address.ip() == Ipv4Addr::LOCALHOST || self.address.ip() == Ipv6Addr::LOCALHOST
-    }
 }
 
 impl Request {

@@ -50,7 +50,7 @@ impl Port {
         let _has_slot = connection.keep();
         let visitor = Visitor {
             address: connection.peer,
-            is_encrypted: connection.is_encrypted(),
+            is_overheard: connection.is_overheard(),
             certificates: connection.certificates(),
             authorization: request.headers().get(header::AUTHORIZATION).cloned(),
         };
@@ -95,7 +95,7 @@ impl Port {
     }
 
     async fn admit(&self, head: &Parts, visitor: Visitor) -> Result<Principal, Response> {
-        let origin = Origin::of(head.method.as_str(), &|name| text(head, name));
+        let origin = Origin::of(&head.method, &head.headers);
         if origin.is_cross_site() {
             return Err(Response::error(
                 Code::Forbidden,
@@ -103,11 +103,18 @@ impl Port {
             ));
         }
         // Under a foreign name, a browser sends no password, and TLS fails. So with authentication, any name may lead here.
-        if AuthenticationTable::of(&self.host.node)
-            .entrances()
-            .requires_authentication
-        {
+        let protection = AuthenticationTable::of(&self.host.node).entrances().protection;
+        if protection.is_authenticated {
             return self.users.identify(visitor).await;
+        }
+        let config = self.host.node.config.registry.as_ref();
+        let allows_plaintext = config.is_some_and(|config| config.allows_plaintext);
+        if visitor.is_overheard && protection.is_encrypted && !allows_plaintext {
+            return Err(Response::error(
+                Code::Forbidden,
+                "This cluster serves other machines only in TLS: set ringlog.schema.registry.security.protocol=SSL, or PLAINTEXT to \
+                 allow plain HTTP",
+            ));
         }
         match self.names.foreign(&origin, &self.host.node) {
             None => Ok(Principal::anonymous()),

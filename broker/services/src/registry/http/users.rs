@@ -1,7 +1,7 @@
 //! Finds the user of a request in a cluster with authentication: one that a client listener of this broker would accept, with the same
 //! proof.
 
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +28,8 @@ const QUEUE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The client's end of a connection, and what it presents.
 pub struct Visitor {
     pub address: SocketAddr,
-    pub is_encrypted: bool,
+    /// The network can read the connection.
+    pub is_overheard: bool,
     pub certificates: Vec<CertificateDer<'static>>,
     pub authorization: Option<HeaderValue>,
 }
@@ -83,7 +84,7 @@ impl Users {
 
     /// A secret that was right in TLS or on this machine must be rejected when it crosses the network in the clear.
     fn fingerprint(&self, visitor: &Visitor) -> Fingerprint {
-        let way = [u8::from(visitor.is_overheard())];
+        let way = [u8::from(visitor.is_overheard)];
         let header = visitor.authorization.as_ref().map(HeaderValue::as_bytes);
         let certificates = visitor.certificates.iter().map(|one| &one[..]);
         let mut parts = [&way[..], header.unwrap_or_default()]
@@ -128,7 +129,7 @@ impl Users {
         user: &str,
         password: &str,
     ) -> Result<AuthenticatedUser, Response> {
-        if visitor.is_overheard() && entrances.encrypt(ListenerAuthentication::take_passwords) {
+        if visitor.is_overheard && entrances.encrypt(ListenerAuthentication::take_passwords) {
             return Err(needs_tls("passwords"));
         }
         let mut denied = None;
@@ -167,7 +168,7 @@ impl Users {
         visitor: &Visitor,
         token: &str,
     ) -> Result<AuthenticatedUser, Response> {
-        if visitor.is_overheard() && entrances.encrypt(|authentication| authentication.tokens.is_some()) {
+        if visitor.is_overheard && entrances.encrypt(|authentication| authentication.tokens.is_some()) {
             return Err(needs_tls("tokens"));
         }
         let (mut denied, mut lacks_keys) = (None, false);
@@ -213,14 +214,6 @@ impl Users {
             audit.authentication_failed(peer, "", REGISTRY_LISTENER, &cause);
         }));
         reactor::sleep(Duration::from_millis(authentication.sasl.failure_delay_ms.into())).await;
-    }
-}
-
-impl Visitor {
-    /// Not all of loopback is this machine: the proxy of a service mesh delivers requests from an address such as 127.0.0.6.
-    fn is_overheard(&self) -> bool {
-        let address = self.address.ip();
-        !self.is_encrypted && address != Ipv4Addr::LOCALHOST && address != Ipv6Addr::LOCALHOST
     }
 }
 
