@@ -11,7 +11,7 @@ from broker import RINGLOG
 from certificates import PASSWORD
 from containers import LONG_TIMEOUTS, Containers, info, read, round_trip
 from installation import ZONE
-from kubelet import await_readiness, start, tls_secret
+from kubelet import await_readiness, get, start, tls_secret
 from suite import ROOT, command, wait_until
 
 CHART = ROOT / "deploy/helm/ringlog"
@@ -28,7 +28,8 @@ SECURED = {"tls": {"secretName": "tls"}, "login": {"secretName": "first"}, "exte
            "env": [{"name": name, "value": value} for name, value in LONG_TIMEOUTS.items()]}
 OTHER = {"replicas": 4, "voters": 1, "clusterSecretName": "own", "tls": {"secretName": "tls", "combinedKey": "both.pem"},
          "image": {"repository": "registry.example.org/ringlog", "tag": "1", "pullSecrets": ["registry"]}, "storage": {"className": "fast"},
-         "external": {"domain": "example.org", "annotations": {"a": "b"}}, "podAnnotations": {"a": "b"}, "nodeSelector": {"a": "b"},
+         "external": {"domain": "example.org", "annotations": {"a": "b"}, "loadBalancerSourceRanges": ["0.0.0.0/0"]},
+         "podAnnotations": {"a": "b"}, "nodeSelector": {"a": "b"},
          "tolerations": [{"key": "a", "operator": "Exists"}], "spreadOver": [], "schemaRegistry": True,
          "seccompProfile": {"type": "Localhost", "localhostProfile": "ringlog.json"},
          "serviceAccount": {"create": True, "annotations": {"eks.amazonaws.com/role-arn": "role"}}, "updateStrategy": "OnDelete",
@@ -44,6 +45,7 @@ PLATFORM = {"podSecurityContext": {"runAsNonRoot": True}, "priorityClassName": "
             "extraContainers": [{"name": "shipper", "image": "shipper"}], "extraInitContainers": [{"name": "tuner", "image": "tuner"}],
             "external": {"domain": "example.org", "loadBalancerSourceRanges": ["192.0.2.0/24"]},
             "networkPolicy": {"enabled": True, "clients": [{"podSelector": {"matchLabels": {"app": "shop"}}}]}}
+WATCHED = SECURED | {"metrics": {"secretName": "prometheus"}}
 FIRST_USER = ["sasl.mechanism=SCRAM-SHA-512",
               f'sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="{PASSWORD}";']
 NODE_PORTS = {"external": {"type": "NodePort", "firstNodePort": 31000}, "env": SECURED["env"], "serviceAccount": {"name": "own"}}
@@ -117,6 +119,26 @@ def run(t, image, server):
         rules = made["NetworkPolicy", "ringlog"]["ingress"]
         assert [port["port"] for rule in rules if "from" not in rule for port in rule["ports"]] == [9644, 9094], rules
 
+    with t.case("load balancers need a login or source ranges"):
+        balanced, tls = {"external": {"domain": "example.org"}}, {"tls": {"secretName": "tls"}}
+        without_login = {"login": {"secretName": "first"},
+                         "config": {"listener.security.protocol.map": "INTERNAL:SASL_PLAINTEXT,EXTERNAL:PLAINTEXT"}}
+        for values in [{}, tls, tls | {"config": {"ssl.client.auth": "requested"}}, without_login]:
+            code, _, said = helm("template", balanced | values, check=False)
+            assert code != 0 and "external.loadBalancerSourceRanges" in said, (values, said)
+        assert "type: LoadBalancer" in helm("template", balanced | tls | {"config": {"ssl.client.auth": "required"}})[1]
+
+    with t.case("the probes follow the TLS of the admin port, and need no certificate"):
+        https = {"ringlog.admin.security.protocol": "SSL"}
+        for values, count in [({}, 0), ({"config": https}, 2), ({"env": [{"name": "KAFKA_RINGLOG_ADMIN_SECURITY_PROTOCOL", "value": "SSL"}]}, 2),
+                              ({"config": {"ringlog.admin.user": "prometheus"}}, 2),
+                              (WATCHED | {"config": {"ringlog.admin.security.protocol": "PLAINTEXT"}}, 0)]:
+            assert helm("template", tls | values)[1].count("scheme: HTTPS") == count, values
+        mutual = https | {"ssl.client.auth": "required"}
+        assert "listener.name.admin.ssl.client.auth=requested" in helm("template", tls | {"config": mutual})[1]
+        code, _, said = helm("template", tls | {"config": https | {"listener.name.admin.ssl.client.auth": "required"}}, check=False)
+        assert code != 0 and "probes have no certificate" in said, said
+
     with t.case("the chart has the alert rules of deploy/monitoring"):
         rules = (ROOT / "deploy/monitoring/alerts.yml").read_text()
         assert (CHART / "alerts.yml").read_text() == rules, "copy deploy/monitoring/alerts.yml into the chart"
@@ -158,6 +180,14 @@ def run(t, image, server):
             {"action": "replace", "targetLabel": "job", "replacement": "shop/ringlog"},
             {"action": "replace", "targetLabel": "instance", "sourceLabels": ["__meta_kubernetes_pod_name"]}]}]
 
+    with t.case("the PodMonitor logs in over TLS"):
+        values = SECURED | {"metrics": WATCHED["metrics"] | {"podMonitor": {"enabled": True}}}
+        manifest = helm("template", values, "--show-only=templates/pod-monitor.yaml")[1]
+        [endpoint] = server().call("POST", f"{monitors}?dryRun=All", manifest, "application/yaml")["spec"]["podMetricsEndpoints"]
+        assert endpoint["basicAuth"] == {key: {"name": "prometheus", "key": key} for key in ["username", "password"]}
+        assert endpoint["scheme"] == "https"
+        assert endpoint["tlsConfig"] == {"ca": {"secret": {"name": "tls", "key": "ca.crt"}}, "serverName": DOMAIN}
+
     with t.case("an upgrade of the chart keeps the secret, restarts pods only for new properties, and refuses wrong values"):
         def state():
             secret = server().call("GET", f"{CORE}/secrets/ringlog-cluster")["data"]["secret"]
@@ -176,6 +206,7 @@ def run(t, image, server):
             assert code != 0 and why in said, said
 
     with t.case("the chart's pods form a cluster with TLS and logins; after the readiness probe, a restarted one is in sync"):
+        helm("upgrade", WATCHED)
         rolling_update(image(), server())
 
     with t.case("clients reach each broker at its node port, and a rolling update switches authentication on"):
@@ -196,7 +227,8 @@ def run(t, image, server):
 
 def rolling_update(image, server):
     tls = tls_secret(server.home / "pods", DOMAIN)
-    for name, data in [("tls", tls), ("first", {"username": "admin", "password": PASSWORD})]:
+    for name, data in [("tls", tls), ("first", {"username": "admin", "password": PASSWORD}),
+                       ("prometheus", {"username": "a", "password": "b\\c"})]:
         server.call("POST", f"{CORE}/secrets", {"metadata": {"name": name}, "stringData": data})
     names, wanted = wanted_pods(server)
     with Containers(image, names) as pods:
@@ -216,6 +248,8 @@ def rolling_update(image, server):
             # Without flags, the command uses the pod's own profile.
             pod.wait_for(lambda pod=pod: info(pod)["brokers"] == 3, "the other brokers")
         lines = round_trip(client, *through(DOMAIN))
+        prometheus = {"Authorization": "Basic " + base64.b64encode(b"a:b\\c").decode()}
+        assert get(client, 9644, "/metrics", "HTTPS") is None and 'topic="orders"' in get(client, 9644, "/metrics", "HTTPS", prometheus)
         assert "2000000" in client.ringlog("config", "describe", "--broker", "0", *through(DOMAIN))
         for pod in reversed(pods):
             pod.stop()
@@ -253,6 +287,8 @@ def switch_authentication_on(image, server, upgrade):
         assert read(client, len(lines), *outside, "--command-config", login) == lines
         assert info(client, *outside, "--command-config", login)["under_replicated_partitions"] == 0
         assert command([RINGLOG, "topic", "list", *outside], check=False)[0] == 1
+        page = get(pods[0], 9644, "/metrics")
+        assert "ringlog_topic_size_bytes{} " in page and "orders" not in page, "Prometheus needs totals, and may get no names without a login"
 
 
 class Outside:

@@ -5,6 +5,7 @@ import contextlib
 import http.client
 import re
 import shutil
+import ssl
 
 from broker import TIMEOUT_SECONDS
 from certificates import Certificates
@@ -75,14 +76,19 @@ def await_readiness(host, pod):
     [container] = pod["spec"]["containers"]
     probe = container["readinessProbe"]["httpGet"]
     [port] = [port["containerPort"] for port in container["ports"] if port["name"] == probe["port"]]
-    host.wait_for(lambda: get(host, port, probe["path"]) is not None, "its readiness probe")
+    host.wait_for(lambda: get(host, port, probe["path"], probe.get("scheme", "HTTP")) is not None, "its readiness probe")
 
 
-def get(host, port, path):
-    """The page, or None unless its status is 200."""
-    connection = http.client.HTTPConnection(host.address, port, TIMEOUT_SECONDS)
+def get(host, port, path, scheme="HTTP", headers=None):
+    """The page, or None unless its status is 200. As a kubelet does, it accepts any certificate."""
+    if scheme == "HTTPS":
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+        connection = http.client.HTTPSConnection(host.address, port, timeout=TIMEOUT_SECONDS, context=tls)
+    else:
+        connection = http.client.HTTPConnection(host.address, port, TIMEOUT_SECONDS)
     with contextlib.suppress(OSError, http.client.HTTPException), contextlib.closing(connection):
-        connection.request("GET", path)
+        connection.request("GET", path, headers=headers or {})
         answer = connection.getresponse()
         return answer.read().decode() if answer.status == 200 else None
 

@@ -265,7 +265,7 @@ groups:
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: "Segments of {{ $labels.topic }} on {{ $labels.instance }} wait for their upload since {{ $value | humanizeDuration }}"
+      summary: "Segments {{ with $labels.topic }}of {{ . }} {{ end }}on {{ $labels.instance }} wait for their upload since {{ $value | humanizeDuration }}"
       runbook: docs/operate/runbooks.md#ringloguploadslate
   - alert: RinglogBackupsLate
     expr: ringlog_remote_backup_lag_seconds > 600

@@ -122,7 +122,7 @@ external:
   # One more service, NAME-external, leads to all ready brokers. With a null node port, Kubernetes chooses one.
   bootstrapService: true
   bootstrapNodePort: null
-  # The networks that the load balancers admit. Empty: all.
+  # The networks that the load balancers admit. Empty: all, which needs authentication. Without it, write 0.0.0.0/0 to admit everybody.
   loadBalancerSourceRanges: []
   # The host that brokers advertise with NodePort. It may contain $(HOST_IP), $(NODE_NAME) and $(POD_NAME).
   # Empty: POD.DOMAIN, or without a domain the IP address of the broker's node. For IPv6, write "[$(HOST_IP)]".
@@ -131,6 +131,9 @@ external:
 
 # How Prometheus finds the brokers.
 metrics:
+  # A Secret with `username` and `password` for the admin port, which the PodMonitor uses. With tls.secretName, the port then has TLS.
+  # Empty: with TLS or authentication, Prometheus gets only totals. They suffice for the alerts, but name no topics, groups or clients.
+  secretName: ""
   # The annotations prometheus.io/scrape, port and path on the pods.
   annotations: false
   # A PodMonitor for the Prometheus Operator. The job is NAMESPACE/NAME, and the instance is the name of the pod.
@@ -138,7 +141,7 @@ metrics:
     enabled: false
     # The labels by which your Prometheus selects monitors, such as `release: kube-prometheus-stack`.
     labels: {}
-    # Further fields of its endpoint, such as interval, basicAuth or tlsConfig.
+    # Further fields of its endpoint, such as interval, basicAuth or tlsConfig. Each replaces the chart's.
     endpoint: {}
   # ringlog's alert rules, for the Prometheus Operator. They cover all clusters of a Prometheus, so enable them in one release.
   prometheusRule:

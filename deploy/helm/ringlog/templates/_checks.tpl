@@ -16,6 +16,15 @@
 {{- if and .Values.external.loadBalancerSourceRanges (ne (include "ringlog.externalType" .) "LoadBalancer") }}
 {{- fail "external.loadBalancerSourceRanges needs load balancers: set external.domain, with external.type=LoadBalancer" }}
 {{- end }}
+{{- if and (eq (include "ringlog.externalType" .) "LoadBalancer") (not .Values.external.loadBalancerSourceRanges) (not (include "ringlog.externalHasLogin" .)) }}
+{{- fail (join "\n" (list
+  "external.domain creates load balancers, and everybody who reaches them could read and delete all topics. Set login.secretName,"
+  "or name the networks of the clients: --set 'external.loadBalancerSourceRanges={10.0.0.0/8}'. 0.0.0.0/0 admits everybody."
+)) }}
+{{- end }}
+{{- if and (include "ringlog.adminHasTls" .) (eq (include "ringlog.setting" (list . "listener.name.admin.ssl.client.auth")) "required") }}
+{{- fail "the kubelet's probes have no certificate: set listener.name.admin.ssl.client.auth to requested. Only the probes then need no login" }}
+{{- end }}
 {{- if and .Values.external.bootstrapNodePort (ne (include "ringlog.externalType" .) "NodePort") }}
 {{- fail "external.bootstrapNodePort needs external.type=NodePort" }}
 {{- end }}

@@ -1,8 +1,9 @@
 {{/* The probes of the broker's container, and its check before a stop. */}}
 {{- define "ringlog.lifecycle" -}}
+{{- $scheme := ternary "" ", scheme: HTTPS" (empty (include "ringlog.adminHasTls" .)) -}}
 # Rolling updates and the disruption budget wait for this probe before they stop the next broker.
 readinessProbe:
-  httpGet: {path: /in-sync, port: admin}
+  httpGet: {path: /in-sync, port: admin{{ $scheme }}}
   initialDelaySeconds: {{ include "ringlog.readinessDelay" . }}
   periodSeconds: 2
   timeoutSeconds: 5
@@ -20,7 +21,7 @@ livenessProbe:
   {{- if regexMatch "^0\\.[3-6]\\." (toString .Values.image.tag) }}
   tcpSocket: {port: admin} # the /health of these versions also fails for an offline partition
   {{- else }}
-  httpGet: {path: "/health?exclude=partitions", port: admin}
+  httpGet: {path: "/health?exclude=partitions", port: admin{{ $scheme }}}
   {{- end }}
   periodSeconds: 10
   timeoutSeconds: 10

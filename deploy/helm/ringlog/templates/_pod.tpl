@@ -25,6 +25,9 @@ metadata:
     {{- $annotations := deepCopy (.Values.podAnnotations | default dict) }}
     {{- if (.Values.metrics).annotations }}
     {{- $_ := merge $annotations (dict "prometheus.io/scrape" "true" "prometheus.io/port" "9644" "prometheus.io/path" "/metrics") }}
+    {{- if include "ringlog.adminHasTls" . }}
+    {{- $_ := merge $annotations (dict "prometheus.io/scheme" "https") }}
+    {{- end }}
     {{- end }}
     {{- with $annotations }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
@@ -117,6 +120,12 @@ spec:
         - name: FIRST_USER
           valueFrom: {secretKeyRef: {name: {{ quote . }}, key: username}}
         - name: FIRST_PASSWORD
+          valueFrom: {secretKeyRef: {name: {{ quote . }}, key: password}}
+        {{- end }}
+        {{- with (.Values.metrics).secretName }}
+        - name: METRICS_USER
+          valueFrom: {secretKeyRef: {name: {{ quote . }}, key: username}}
+        - name: METRICS_PASSWORD
           valueFrom: {secretKeyRef: {name: {{ quote . }}, key: password}}
         {{- end }}
         {{- with .Values.env }}{{ toYaml . | nindent 8 }}{{ end }}

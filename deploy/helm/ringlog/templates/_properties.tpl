@@ -47,8 +47,20 @@
   "super.users" "User:${variables:FIRST_USER}"
   "ringlog.first.user" "${variables:FIRST_USER}"
   "ringlog.first.user.password" "${variables:FIRST_PASSWORD}"
-  "config.providers.variables.class" "org.apache.kafka.common.config.provider.EnvVarConfigProvider"
 ) }}
+{{- end }}
+{{- if (.Values.metrics).secretName }}
+{{- $_ := merge $all (dict "ringlog.admin.user" "${variables:METRICS_USER}" "ringlog.admin.password" "${variables:METRICS_PASSWORD}") }}
+{{- end }}
+{{- if include "ringlog.adminHasTls" . }}
+{{- $_ := set $all "ringlog.admin.security.protocol" "SSL" }}
+{{- if eq (include "ringlog.setting" (list . "ssl.client.auth")) "required" }}
+{{- /* The kubelet's probes have no certificate. The other pages still need the password, or without one a certificate. */}}
+{{- $_ := set $all "listener.name.admin.ssl.client.auth" (ternary "requested" "none" (empty (include "ringlog.adminHasUser" .))) }}
+{{- end }}
+{{- end }}
+{{- if or .Values.login.secretName (.Values.metrics).secretName }}
+{{- $_ := set $all "config.providers.variables.class" "org.apache.kafka.common.config.provider.EnvVarConfigProvider" }}
 {{- $_ := set $all "config.providers" (list "variables" (get $all "config.providers") | compact | join ",") }}
 {{- end }}
 {{- if eq (include "ringlog.externalType" .) "NodePort" }}
@@ -89,6 +101,41 @@
 
 {{- define "ringlog.protocol" -}}
 {{ ternary "" "SASL_" (empty .Values.login.secretName) }}{{ ternary "PLAINTEXT" "SSL" (empty .Values.tls.secretName) }}
+{{- end }}
+
+{{/* The operator's value of a property, from `env` or `config`. The arguments are the context and the name. Empty: there is none. */}}
+{{- define "ringlog.setting" -}}
+{{- $ := first . }}
+{{- $name := last . }}
+{{- $value := get ($.Values.config | default dict) $name }}
+{{- range $.Values.env }}
+{{- if eq .name (printf "KAFKA_%s" (replace "." "_" $name | upper)) }}
+{{- $value = .value | default "unknown" }}
+{{- end }}
+{{- end }}
+{{- $value }}
+{{- end }}
+
+{{/* Not empty if the admin port has a password. */}}
+{{- define "ringlog.adminHasUser" -}}
+{{- if or (.Values.metrics).secretName (include "ringlog.setting" (list . "ringlog.admin.user")) }}true{{ end }}
+{{- end }}
+
+{{/* Not empty if the admin port has TLS. An encrypted cluster takes no password without it. */}}
+{{- define "ringlog.adminHasTls" -}}
+{{- $protocol := include "ringlog.setting" (list . "ringlog.admin.security.protocol") }}
+{{- if or (eq $protocol "SSL") (and (not $protocol) .Values.tls.secretName (include "ringlog.adminHasUser" .)) }}true{{ end }}
+{{- end }}
+
+{{/* Not empty if clients outside of Kubernetes need a password, a token or a certificate. */}}
+{{- define "ringlog.externalHasLogin" -}}
+{{- $protocol := include "ringlog.protocol" . }}
+{{- range include "ringlog.setting" (list . "listener.security.protocol.map") | nospace | upper | splitList "," }}
+{{- if hasPrefix "EXTERNAL:" . }}{{ $protocol = trimPrefix "EXTERNAL:" . }}{{ end }}
+{{- end }}
+{{- $ofAll := include "ringlog.setting" (list . "ssl.client.auth") }}
+{{- $clientAuth := include "ringlog.setting" (list . "listener.name.external.ssl.client.auth") | default $ofAll }}
+{{- if or (hasPrefix "SASL_" $protocol) (and (eq $protocol "SSL") (eq $clientAuth "required")) }}true{{ end }}
 {{- end }}
 
 {{/* The profile of the commands in a pod. A broker's own name resolves without the name server. */}}

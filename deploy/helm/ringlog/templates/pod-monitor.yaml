@@ -6,7 +6,22 @@
   (dict "action" "replace" "targetLabel" "job" "replacement" (printf "%s/%s" .Release.Namespace $name))
   (dict "action" "replace" "targetLabel" "instance" "sourceLabels" (list "__meta_kubernetes_pod_name"))
 }}
-{{- $endpoint := merge (deepCopy ($monitor.endpoint | default dict)) (dict "port" "admin" "path" "/metrics") }}
+{{- $endpoint := dict "port" "admin" "path" "/metrics" }}
+{{- with .Values.metrics.secretName }}
+{{- $_ := set $endpoint "basicAuth" (dict "username" (dict "name" . "key" "username") "password" (dict "name" . "key" "password")) }}
+{{- end }}
+{{- if include "ringlog.adminHasTls" . }}
+{{- $_ := set $endpoint "scheme" "https" }}
+{{- with .Values.tls.secretName }}
+{{- $entries := lookup "v1" "Secret" $.Release.Namespace . | dig "data" (dict "ca.crt" "") }}
+{{- $ca := dict "secret" (dict "name" . "key" (ternary "ca.crt" "tls.crt" (hasKey $entries "ca.crt"))) }}
+{{- /* Prometheus connects to the pod's address, which no certificate names. */}}
+{{- $_ := set $endpoint "tlsConfig" (dict "ca" $ca "serverName" (include "ringlog.domain" $)) }}
+{{- end }}
+{{- end }}
+{{- range $field, $value := $monitor.endpoint }}
+{{- $_ := set $endpoint $field $value }}
+{{- end }}
 {{- $_ := set $endpoint "relabelings" (concat $relabelings ($endpoint.relabelings | default list)) -}}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
