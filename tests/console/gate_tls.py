@@ -25,6 +25,7 @@ def run(t):
                  "listener.name.admin.ssl.truststore.location": folder / "admin-trust.pem"}
         certificates(t, folder, https)
         remote_passwords(t, keys)
+        without_logins(t, keys)
 
     with t.case("a cluster with tokens only says so"):
         broker = t.broker({"listeners": f"SASL_PLAINTEXT://127.0.0.1:{free_port()}", "sasl.enabled.mechanisms": "OAUTHBEARER",
@@ -91,4 +92,14 @@ def remote_passwords(t, keys):
         broker = t.broker({**keys, **PLAIN, "listeners": f"SASL_SSL://127.0.0.1:{free_port()}"})
         Web(broker).at("127.0.0.6").post("login", user="alice", password="alice").says(401, "only over TLS")
         Web(broker).logged_in("alice").get("topics").says(200, "alice")
+        broker.remove()
+
+
+def without_logins(t, keys):
+    with t.case("an encrypted cluster shows other machines its console over plain HTTP only if a property says so"):
+        broker = t.broker({**keys, "listeners": f"SSL://127.0.0.1:{free_port()}", "ringlog.console.remote.open": "true"})
+        Web(broker).get("topics").says(200)
+        Web(broker).at("127.0.0.6").get("topics").says(403, "ringlog.admin.security.protocol=SSL")
+        broker.settings["ringlog.admin.security.protocol"] = "PLAINTEXT"
+        Web(broker.restart()).at("127.0.0.6").get("topics").says(200)
         broker.remove()

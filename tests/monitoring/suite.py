@@ -9,6 +9,7 @@ sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, whic
 import alerts
 import dashboard
 import families
+import names
 import notify
 import probes
 from application import Client
@@ -40,6 +41,7 @@ def run(t):
     with Prometheus(home, cluster.nodes) as prometheus:
         # Prometheus takes some seconds to find its targets, so these come first.
         probes.protected(t, home, keystore)
+        names.run(t, keystore)
         notify.run(t)
         alerts.offline(t, home)
         with steady_load(cluster) as producer, mirror(t, cluster):

@@ -166,7 +166,22 @@ def without_tls(t, folder):
     with t.case("a cluster whose passwords travel in TLS takes none in the clear, except from localhost"):
         registry = secured(t, folder, {}).registry.as_user("root")
         assert registry.get("/subjects") == []
-        with closing(HTTPConnection(registry.host, registry.port, TIMEOUT_SECONDS, source_address=("127.0.0.6", 0))) as meshed:
-            meshed.request("GET", "/subjects", headers=registry.headers)
-            response = meshed.getresponse()
-            assert response.status == 401 and "only in TLS" in response.read().decode()
+        status, text = from_afar(registry)
+        assert status == 401 and "only in TLS" in text, text
+
+    with t.case("an encrypted cluster without authentication serves other machines over plain HTTP only if a property says so"):
+        broker = one_broker(t, {"listeners": f"SSL://127.0.0.1:{free_port()}", "ssl.keystore.type": "PEM",
+                                "ssl.keystore.location": folder / "broker-both.pem"})
+        assert broker.registry.get("/subjects") == []
+        status, text = from_afar(broker.registry)
+        assert status == 403 and "ringlog.schema.registry.security.protocol=SSL" in text, text
+        broker.settings["ringlog.schema.registry.security.protocol"] = "PLAINTEXT"
+        assert from_afar(broker.restart().registry) == (200, "[]")
+
+
+def from_afar(registry):
+    """Status and body of a request from the address of a service mesh's proxy."""
+    with closing(HTTPConnection(registry.host, registry.port, TIMEOUT_SECONDS, source_address=("127.0.0.6", 0))) as meshed:
+        meshed.request("GET", "/subjects", headers=registry.headers)
+        response = meshed.getresponse()
+        return response.status, response.read().decode()

@@ -34,6 +34,8 @@ def run(t):
     for store in ["quorum", "etcd"]:
         with t.case(f"{store}: a secured cluster on three machines"), Machines() as machines:
             new_cluster(machines, store)
+    with t.case("the HTTP ports give other machines no more than the listeners do"), Machines() as machines:
+        http_ports(machines)
     for store in ["quorum"] if t.pace == "quick" else ["quorum", "etcd"]:
         with t.case(f"{store}: a running cluster is secured, and its owner gets in again"), Machines() as machines:
             running_cluster(machines, store)
@@ -54,6 +56,40 @@ def new_cluster(machines, store):
         health = "etcdctl --endpoints https://broker-1:2379 --cacert ca.pem endpoint health"
         machines.paste(f"{health} --cert certificate.pem --key key.pem", 1)
         assert machines.paste(f"{health} --command-timeout 1s", check=False)[0] != 0, "etcd needs no certificate"
+
+
+def http_ports(machines):
+    def curl(url, *options):
+        """The body, and the status in a last line."""
+        return machines.paste(f"curl -s --cacert ca.pem -w '\\n%{{http_code}}' {' '.join(options)} {url}", check=False)[1]
+
+    for name in ["certificates", "passwords"]:
+        machines.paste(BLOCKS[name])
+    machines.copy_folders()
+    edit(machines, 1, "ringlog.schema.registry=true\nringlog.admin.listener=:9644")
+    machines.start_brokers(BLOCKS["start"], [1])
+    machines.paste("echo x | ringlog produce takeover && curl -sf 127.0.0.1:8081/subjects", 1)
+    assert curl("broker-1:8081/subjects").endswith("\n000"), "the registry has opened with the admin port"
+    page = curl("broker-1:9644/metrics")
+    assert page.endswith("\n200") and "takeover" not in page
+
+    restart(machines, 1, "listeners=PLAINTEXT://:9092\nadvertised.listeners=PLAINTEXT://broker-1:9092")
+    machines.paste(f"echo x | ringlog produce takeover {OPEN.format(1)}")
+    machines.paste(f"ringlog user create admin --password-file admin.password {OPEN.format(1)}")
+    assert curl("broker-1:8081/subjects") == "[]\n200" and "takeover" in curl("broker-1:9644/metrics")
+
+    keys = [line for line in BLOCKS["round-1"].splitlines() if line.startswith(("ssl.", "sasl."))]
+    restart(machines, 1, "\n".join([*keys, BLOCKS["round-3"]]).replace("super.users=User:admin\n", ""))
+    machines.paste(f"echo x | ringlog produce takeover {ADMIN.format(1)} && ringlog probe ready --admin broker-1:9644")
+    page = curl("broker-1:9644/metrics")
+    assert page.endswith("\n200") and "ringlog_topic_messages_in_total{} " in page and "takeover" not in page
+    login = '--user "admin:$(cat admin.password)"'
+    assert "ringlog.schema.registry.security.protocol=SSL" in curl("broker-1:8081/subjects", login)
+
+    restart(machines, 1, "ringlog.admin.security.protocol=SSL\nringlog.admin.user=prometheus\nringlog.admin.password=secret")
+    machines.paste(f"echo x | ringlog produce takeover {ADMIN.format(1)}")
+    assert curl("https://broker-1:8081/subjects").endswith("\n401") and curl("https://broker-1:8081/subjects", login) == "[]\n200"
+    assert "takeover" in curl("https://broker-1:9644/metrics", "--user prometheus:secret")
 
 
 def running_cluster(machines, store):
