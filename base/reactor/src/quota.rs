@@ -4,7 +4,7 @@
 
 #![allow(unsafe_code, reason = "asks libc for the size of memory")]
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::control_groups::{ControlGroups, read_text};
 use crate::core::is_simulated;
@@ -69,8 +69,7 @@ pub fn free_memory() -> Option<FreeMemory> {
 /// The control group whose limit is closest. The kernel can take back the page cache; as for a machine, half of the part
 /// that was used lately counts as needed.
 fn free_in_groups(groups: &ControlGroups, read: impl Fn(&Path) -> Option<String>) -> Option<FreeMemory> {
-    let free = |dir: &PathBuf, [limit, used, inactive, active]: [&str; 4]| {
-        let total = bytes_of(&read(&dir.join(limit))?)?;
+    let free = |dir: &Path, total: u64, [used, inactive, active]: [&str; 3]| {
         let used = bytes_of(&read(&dir.join(used))?)?;
         let stat = read(&dir.join("memory.stat"))?;
         let of_line = |line: &str| {
@@ -82,18 +81,18 @@ fn free_in_groups(groups: &ControlGroups, read: impl Fn(&Path) -> Option<String>
         Some(FreeMemory { total, available })
     };
     let first = groups.memory_v1.iter().filter_map(|dir| {
-        free(
-            dir,
-            [
-                "memory.limit_in_bytes",
-                "memory.usage_in_bytes",
-                "total_inactive_file ",
-                "total_active_file ",
-            ],
-        )
+        let names = [
+            "memory.usage_in_bytes",
+            "total_inactive_file ",
+            "total_active_file ",
+        ];
+        free(dir, memory_limit_v1(dir, &read)?, names)
     });
     let second = groups.v2.iter().flat_map(|dir| {
-        let within = |limit| free(dir, [limit, "memory.current", "inactive_file ", "active_file "]);
+        let within = |limit: &str| {
+            let total = bytes_of(&read(&dir.join(limit))?)?;
+            free(dir, total, ["memory.current", "inactive_file ", "active_file "])
+        };
         MEMORY_LIMITS.map(within).into_iter().flatten()
     });
     first.chain(second).min_by_key(|free| free.available)
@@ -125,7 +124,7 @@ impl Quota {
         let memory_first = groups
             .memory_v1
             .iter()
-            .filter_map(|dir| bytes_of(&file(dir, "memory.limit_in_bytes")?));
+            .filter_map(|dir| memory_limit_v1(dir, &read));
         let second = &groups.v2;
         let cpu_second = second.iter().filter_map(|dir| {
             let max = file(dir, "cpu.max")?;
@@ -141,6 +140,17 @@ impl Quota {
             memory_bytes: memory_first.chain(memory_second).min(),
         }
     }
+}
+
+/// A container does not see the directories of its parents, but `memory.stat` has the lowest of their limits. Sandboxes such as gVisor
+/// may have only the group's own limit.
+fn memory_limit_v1(dir: &Path, read: &impl Fn(&Path) -> Option<String>) -> Option<u64> {
+    let own = read(&dir.join("memory.limit_in_bytes")).and_then(|limit| bytes_of(&limit));
+    let stat = read(&dir.join("memory.stat")).unwrap_or_default();
+    let inherited = stat
+        .lines()
+        .filter_map(|line| bytes_of(line.strip_prefix("hierarchical_memory_limit ")?));
+    inherited.chain(own).min()
 }
 
 /// Returns `None` for `max`, and for -1 in version 1: no quota.
@@ -289,6 +299,27 @@ mod tests {
             memory_bytes: Some(512 << 20),
         };
         assert_eq!(found(&files), quota);
+    }
+
+    /// Breaks in production: a container sizes its cache for the machine, and the limit of its pod or task kills it.
+    #[test]
+    fn the_memory_limit_of_a_hidden_parent_counts_in_version_1() {
+        let files = [
+            ("/proc/self/cgroup", "12:memory:/docker/ab\n"),
+            ("/proc/self/mountinfo", MOUNTS_1),
+            (
+                "/sys/fs/cgroup/memory/memory.limit_in_bytes",
+                "9223372036854771712\n",
+            ),
+            ("/sys/fs/cgroup/memory/memory.usage_in_bytes", "900000\n"),
+            (
+                "/sys/fs/cgroup/memory/memory.stat",
+                "hierarchical_memory_limit 1000000\nhierarchical_memsw_limit 3000000\ntotal_inactive_file 200000\n",
+            ),
+        ];
+        assert_eq!(found(&files).memory_bytes, Some(1_000_000));
+        let free = free_of(&files).expect("a limit");
+        assert_eq!((free.total, free.available), (1_000_000, 300_000));
     }
 
     #[test]
