@@ -3,7 +3,7 @@
 
 use std::fs;
 use std::io::{self, Write};
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use crate::core::is_simulated;
@@ -33,12 +33,22 @@ pub struct Space {
     pub free: u64,
 }
 
+/// Creates real directories that other users cannot enter, so the modes of the files in them do not matter. The umask decides about
+/// the group, which may read backups or share a bucket. Existing directories keep their modes.
+pub fn dir_builder() -> fs::DirBuilder {
+    const OWNER_AND_GROUP: u32 = 0o770;
+    let mut builder = fs::DirBuilder::new();
+    builder.mode(OWNER_AND_GROUP);
+    builder
+}
+
+/// The new directories get the mode of [`dir_builder`].
 pub fn create_dir_all(path: &Path) -> io::Result<()> {
     #[cfg(feature = "simulation")]
     if let Some(disk) = current_disk() {
         return disk.create_dir_all(path);
     }
-    fs::create_dir_all(path)
+    dir_builder().recursive(true).create(path)
 }
 
 /// Takes all permissions on a file or directory from the group and from others. The simulated disk has no permissions.

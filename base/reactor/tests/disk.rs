@@ -3,6 +3,7 @@
 mod common;
 
 use std::io::{ErrorKind, IoSlice};
+use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
 use common::{assert_same, pattern};
@@ -84,6 +85,20 @@ on_both! {
         }
         assert_same(&file.read(0, 4 << 20).await.expect("read"), &content);
     }
+}
+
+/// Breaks in production: every user of the machine reads the records, or the group that makes backups loses its access.
+#[test]
+fn new_directories_are_closed_to_other_users() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let metadata = |name: &str| dir.path().join(name).metadata().expect("it exists");
+    let mode = |name: &str| metadata(name).permissions().mode() & 0o777;
+    std::fs::create_dir(dir.path().join("usual")).expect("create");
+    std::fs::set_permissions(dir.path(), std::fs::Permissions::from_mode(0o755)).expect("open it");
+    disk::create_dir_all(dir.path()).expect("it exists");
+    disk::create_dir_all(&dir.path().join("data/topic-0")).expect("create");
+    assert_eq!(["data", "data/topic-0"].map(mode), [mode("usual") & 0o770; 2]);
+    assert_eq!(mode("."), 0o755);
 }
 
 #[test]

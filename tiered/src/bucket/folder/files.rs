@@ -197,7 +197,7 @@ pub(super) fn create_in(folder: &Path, name: &str) -> io::Result<(File, PathBuf)
 }
 
 pub(super) fn create_folder(folder: &Path) -> io::Result<()> {
-    match fs::create_dir(folder) {
+    match reactor::disk::dir_builder().create(folder) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
         created => created,
     }
