@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use config::Endpoint;
+use metadata::image::MetadataPosition;
 use metadata::store::kv::etcd::EtcdConfig;
 use metadata::store::shared::SharedConfig;
 use metadata::store::{AppendError, LeadError, MetaLog, OpenError, StoreConfig};
@@ -15,7 +16,7 @@ use reactor::free_port;
 use crate::contention::duel;
 use crate::server::{Server, wanted};
 use crate::suite;
-use crate::test_store::{TestStore, batches, lead, records, run, see_controller, topic};
+use crate::test_store::{TestStore, batches, image, lead, records, run, see_controller, topic};
 
 const PROGRAM: &str = "RINGLOG_TEST_ETCD";
 
@@ -355,6 +356,66 @@ fn a_watch_outlives_etcds_compaction() {
         let appended = leader.append(epoch, &[topic(99)]).await.expect("appends");
         other.wait_past(appended.last_offset).await.expect("no fault");
         assert_eq!(batches(&other).await, batches(&leader).await);
+    });
+}
+
+/// Breaks in production: Kubernetes or Patroni lose their history, or two clusters fill their etcd because neither compacts it.
+#[test]
+#[ignore = "needs etcd: cargo xtask test --only conformance"]
+fn etcd_is_compacted_only_if_all_its_keys_are_known_to_be_ringlogs() {
+    let etcd = Etcd::start(&wanted(PROGRAM), 1);
+    etcd.leader();
+    let ctl = |line: &str| etcd.etcdctl(&Vec::from_iter(line.split(' ')));
+    let compacts = async |log: &MetaLog, epoch, user: &str| {
+        let status = ctl(&format!("{user}get /ringlog/log_head --write-out fields"));
+        let mut lines = status.lines();
+        let revision = lines.find_map(|line| line.strip_prefix("\"Revision\" : "));
+        let read_back = format!(
+            "{user}get /ringlog/log_head --rev {}",
+            revision.expect("a revision").trim()
+        );
+        assert!(ctl(&read_back).contains("log_head"));
+        let appended = log.append(epoch, &[topic(1)]).await.expect("appends");
+        let position = MetadataPosition {
+            offset: appended.last_offset,
+            epoch,
+        };
+        log.write_snapshot(image(&[topic(1)], position))
+            .await
+            .expect("snapshot");
+        !ctl(&read_back).contains("log_head")
+    };
+    let config = EtcdConfig {
+        user: Some(("broker".to_owned(), "secret".to_owned())),
+        ..etcd.config()
+    };
+    let (own, other) = (test_store(config, "/ringlog"), etcd.test_store("/ringlog/other"));
+    run(async {
+        let (log, neighbour) = (own.open(1).await, other.open(1).await);
+        let epoch = lead(&log).await;
+        let appended = neighbour.append(lead(&neighbour).await, &[topic(1)]).await;
+        appended.expect("appends");
+        assert!(compacts(&log, epoch, "").await, "beside another cluster");
+        drop(neighbour);
+        for key in ["/registry/pods/a", "/ringlog/notes", "/vault/secret", "zone"] {
+            ctl(&format!("put {key} value"));
+            assert!(!compacts(&log, epoch, "").await, "beside {key}");
+            ctl(&format!("del {key}"));
+        }
+        assert!(compacts(&log, epoch, "").await, "after their deletion");
+        for line in [
+            "user add root:secret",
+            "user grant-role root root",
+            "user add broker:secret",
+            "role add own",
+            "role grant-permission own --prefix readwrite /ringlog/",
+            "user grant-role broker own",
+            "auth enable",
+        ] {
+            assert!(!ctl(line).is_empty(), "{line}");
+        }
+        let is_compacted = compacts(&log, epoch, "--user root:secret ").await;
+        assert!(!is_compacted, "by a user who sees only its prefix");
     });
 }
 

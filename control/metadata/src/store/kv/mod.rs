@@ -225,7 +225,25 @@ impl Store {
         }
     }
 
-    /// Allows the store to delete its history before the revision.
+    /// The first key at or after `from`, of any program, whose history [`Store::forget_history`] would delete.
+    pub async fn first_key_in_history(&self, from: &str) -> Result<Option<String>, StoreError> {
+        match *self {
+            #[cfg(feature = "etcd")]
+            Store::Etcd(ref store) => store.first_key_in_history(from).await,
+            #[cfg(feature = "zookeeper")]
+            Store::ZooKeeper(_) => {
+                let _ = from; // ZooKeeper keeps no history
+                Ok(None)
+            }
+            #[cfg(feature = "simulation")]
+            Store::Memory(_) => {
+                let _ = from; // no other program uses the simulation's store
+                Ok(None)
+            }
+        }
+    }
+
+    /// Allows the store to delete the history of all its keys before the revision.
     pub async fn forget_history(&self, before: Revision) -> Result<(), StoreError> {
         match *self {
             #[cfg(feature = "etcd")]

@@ -17,6 +17,27 @@ impl Keys {
         }
     }
 
+    /// The cluster that would have a key with this name, and the key from which a search for other programs' keys continues.
+    pub(super) fn owning(key: &str) -> Option<(Keys, String)> {
+        let (folder, _) = key.rsplit_once('/')?;
+        let keys = Keys::new(folder);
+        let single = [
+            keys.cluster_id(),
+            keys.secret(),
+            keys.controller(),
+            keys.controller_epoch(),
+            keys.log_head(),
+            keys.moved(),
+            keys.snapshot_head(),
+        ];
+        if single.iter().any(|own| own == key) || keys.move_checks().contains(key) {
+            return Some((keys, format!("{key}\0")));
+        }
+        let mut folders = ["/brokers/ids", "/log", "/snap"].into_iter();
+        let prefix = folders.find_map(|name| folder.strip_suffix(name))?;
+        Some((Keys::new(prefix), KeyRange::folder(folder).to))
+    }
+
     pub(super) fn all(&self) -> KeyRange {
         KeyRange::folder(&self.prefix)
     }
@@ -144,6 +165,33 @@ mod tests {
             keys.snapshot_head(),
         ] {
             assert!(!followed.contains(&key), "{key}");
+        }
+    }
+
+    /// Breaks in production: brokers take their own key for another program's, never compact etcd, and it fills up.
+    #[test]
+    fn each_key_names_its_cluster() {
+        for prefix in ["", "/ringlog", "/a/log"] {
+            let keys = Keys::new(prefix);
+            for key in [
+                keys.cluster_id(),
+                keys.secret(),
+                keys.broker(BrokerId(1)),
+                keys.controller(),
+                keys.controller_epoch(),
+                keys.log_head(),
+                keys.entry(Offset(7)),
+                keys.moved(),
+                keys.move_check(1),
+                keys.snapshot_head(),
+                keys.chunk("x", 1),
+            ] {
+                let (owner, next) = Keys::owning(&key).expect(&key);
+                assert!(owner.prefix == prefix && next > key, "{key}");
+            }
+        }
+        for key in ["/registry/pods/default/a", "/ringlog/other", "compact_rev_key"] {
+            assert!(Keys::owning(key).is_none(), "{key}");
         }
     }
 

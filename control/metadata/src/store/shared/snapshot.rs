@@ -6,6 +6,7 @@ use std::rc::Rc;
 use types::{Offset, Timestamp};
 use uuid::Uuid;
 
+use super::keys::Keys;
 use super::log::{Shared, StoreBackoff, StoreMetaLog};
 use super::outage::no_space;
 use super::value::SnapshotHead;
@@ -236,17 +237,34 @@ impl Shared {
     }
 
     async fn forget_history(&self, before: Revision) {
-        match self.store.forget_history(before).await {
+        let compacting = async {
+            self.check_only_ringlog().await?;
+            self.store.forget_history(before).await
+        };
+        match compacting.await {
             Ok(()) => self.is_history_refused.set(false),
             // This fails after every snapshot, so log it only once.
             Err(StoreError::Refused(why)) if !self.is_history_refused.replace(true) => {
                 tracing::warn!(
                     why,
-                    "the store's history grows, because this broker has no permission to compact it"
+                    "this broker does not compact etcd's history. Unless another program does, start etcd with --auto-compaction-retention 1"
                 );
             }
             Err(error) => tracing::debug!(%error, "the store's history was not compacted"),
         }
+    }
+
+    /// A compaction deletes the history of all keys. Other ringlog clusters need none, but another program may. A key is ringlog's if it
+    /// has one of ringlog's names, under a prefix that has a log. Each cluster costs about ten pairs of reads.
+    async fn check_only_ringlog(&self) -> Result<(), StoreError> {
+        let foreign = || StoreError::Refused("it has another program's keys".to_owned());
+        let mut from = "\0".to_owned();
+        while let Some(key) = self.store.first_key_in_history(&from).await? {
+            let (owner, next) = Keys::owning(&key).ok_or_else(foreign)?;
+            self.store.get(&owner.log_head()).await?.ok_or_else(foreign)?;
+            from = next;
+        }
+        Ok(())
     }
 
     async fn delete(&self, range: &KeyRange) {

@@ -36,8 +36,8 @@ pub(super) const LIMITS: Limits = Limits {
 const RANGE_MAX: Duration = Duration::from_secs(10);
 
 /// Required since etcd 3.4.42, 3.5.28 and 3.6.9.
-const NO_COMPACTION: &str = "only users with the role root may compact etcd's history. Start etcd with --auto-compaction-retention 1, or \
-    let this user do it: `etcdctl --user root user grant-role NAME root`";
+const NO_COMPACTION: &str = "only users with the role root may compact etcd's history";
+const NO_LISTING: &str = "this user may not read all keys, so another program may have some";
 
 /// Messages of a watch that may wait for us. Beyond that, the client stops reading from etcd.
 const QUEUE_MAX: usize = 256;
@@ -164,6 +164,30 @@ impl EtcdStore {
             let delete = async |mut client: etcd_client::KvClient| client.delete(from, Some(options)).await;
             connection.call(RANGE_MAX, Connection::kv, delete).await?;
             Ok(())
+        };
+        self.thread.call(call).await?
+    }
+
+    pub(super) async fn first_key_in_history(&self, from: &str) -> Result<Option<String>, StoreError> {
+        let (connection, from) = (Arc::clone(&self.connection), from.to_owned());
+        let call = async move {
+            // The values may be another program's secrets. A sort order would make etcd load all of them.
+            let options = GetOptions::new().with_from_key().with_keys_only().with_limit(1);
+            let get = async |mut client: etcd_client::KvClient| client.get(from, Some(options)).await;
+            match connection.call(RANGE_MAX, Connection::kv, get).await {
+                Ok(response) => {
+                    let first = response
+                        .kvs()
+                        .first()
+                        .map(|found| found.key_str().map(str::to_owned));
+                    let foreign = |_| StoreError::Refused("it has a key that is not text".to_owned());
+                    first.transpose().map_err(foreign)
+                }
+                Err(failure) if failure.code() == Some(connection::PERMISSION_DENIED) => {
+                    Err(StoreError::Refused(NO_LISTING.to_owned()))
+                }
+                Err(failure) => Err(failure.into()),
+            }
         };
         self.thread.call(call).await?
     }
