@@ -322,7 +322,8 @@ def secured(t, store):
         elsewhere.settings |= place.settings
         del elsewhere.settings["authorizer.class.name"]
         tools = login(elsewhere.start(), "admin")
-        assert "no authorizer" in tools.refusal()
+        assert "no authorizer" in tools.refusal() and "no authorizer" in tools.refusal(topic="newest")
+        tools.restore("--without-acls", "--dry-run", topic="guarded")
         assert json.loads(tools.restore("--without-acls", "--dry-run", "--json")[1])["acls"] == 0
         backups = {key: place.get(key) for key in place.keys("/cluster/metadata/")}
         for key in backups:
@@ -341,8 +342,8 @@ def secured(t, store):
         twin.remove()
         assert set(place.keys("/cluster/")) == before
 
-    # The ACLs take all rights from the user who restores them.
-    new = start(place.settings | {"allow.everyone.if.no.acl.found": "true"})
+    # This cluster serves a topic to everybody until it has the topic's ACLs.
+    new = start(place.settings | {"allow.everyone.if.no.acl.found": "true", "super.users": "User:admin"})
     tools = login(new, "admin")
     new_id = tools.cluster_id()
     wait_until(lambda: place.get(f"{new_id}/owner.json"), "the new cluster's first write")
@@ -356,8 +357,17 @@ def secured(t, store):
         same(tools.read("newest"), written["newest"], "newest")
         assert place.json(f"{old_id}/owner.json")["generation"] == 0
 
-    with t.case("a cluster with logins is restored, with its ACLs last and without its passwords"):
-        tools.run("user", "create", "alice", input=PASSWORD.encode())
+    with t.case("a single topic is restored only where its ACLs are in force"):
+        said = tools.refusal(topic="guarded")
+        assert "User:alice" in said and "--without-acls" in said, said
+        rights = ["--allow-principal", "User:alice", "--operation", "read", "--operation", "describe", "--topic", "guarded"]
+        tools.run("acl", "add", *rights)
+        tools.restore("--dry-run", topic="guarded")
+        tools.run("acl", "remove", *rights, "--yes")
+
+    with t.case("a cluster with logins is restored, with its ACLs first and without its passwords"):
+        for user in ["alice", "eve"]:
+            tools.run("user", "create", user, input=PASSWORD.encode())
         tools.run("topic", "create", "plain", "-p", 1)
         said = tools.restore(*NEWEST)[1]
         assert "config retention.ms of topic plain" in said and "super.users" in said, said
@@ -365,4 +375,6 @@ def secured(t, store):
         alice = login(new, "alice")
         same(alice.read("guarded"), written["guarded"], "guarded")
         assert f" {len(written['guarded'])} " in " ".join(alice.run("group", "lag", "readers")[1].split())
-        assert command(["kcat", *tools.flags, "-C", "-t", "guarded", "-e"], check=False)[0] != 0
+        assert command(["kcat", *login(new, "eve").flags, "-C", "-t", "guarded", "-e"], check=False)[0] != 0
+        _, later = tools.run("cluster", "log")[1].split("topic guarded is created")
+        assert not [line for line in later.splitlines() if "User:alice" in line and "guarded" in line], later

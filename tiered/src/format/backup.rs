@@ -33,6 +33,9 @@ pub struct MetadataBackup {
     /// Dynamic configs of all resources but topics.
     pub configs: Vec<SavedConfigs>,
     pub acls: Vec<SavedAcl>,
+    /// An authorizer without any ACL admits only the super users. Backups of 0.7.0 and earlier do not tell.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_authorizer: bool,
     pub quotas: Vec<SavedQuota>,
     /// Users that had a password.
     pub users: Vec<String>,

@@ -9,8 +9,10 @@ use kafka_protocol::messages::describe_user_scram_credentials_response::Credenti
 use kafka_protocol::messages::{
     DescribeAclsRequest, DescribeClientQuotasRequest, DescribeUserScramCredentialsRequest,
 };
-use types::{LeanCollect, LeanSort};
+use net::client::Client;
+use types::{ErrorCode, LeanCollect, LeanSort, ResourceType};
 
+use crate::portable_acls::all_acls;
 use crate::{AskError, Cluster, refused, retry, text};
 
 /// Kafka's codes of a filter for quotas.
@@ -23,6 +25,23 @@ pub struct ClientQuota {
     pub entity: BTreeMap<String, Option<String>>,
     pub key: String,
     pub value: f64,
+}
+
+/// Whether this broker enforces ACLs. The client needs no ACL to find that out.
+pub async fn has_authorizer(broker: &Client) -> Result<bool, AskError> {
+    // The cluster has few ACLs, so the response is small.
+    let request = all_acls().with_resource_type_filter(ResourceType::Cluster.code());
+    let answer = broker.call(&request).await?;
+    match ErrorCode::from_code(answer.error_code) {
+        ErrorCode::SecurityDisabled => Ok(false),
+        ErrorCode::ClusterAuthorizationFailed => Ok(true),
+        _ => refused(
+            "access control entries",
+            answer.error_code,
+            answer.error_message.as_ref(),
+        )
+        .map(|()| true),
+    }
 }
 
 impl Cluster {

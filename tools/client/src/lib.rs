@@ -68,7 +68,7 @@ mod transaction;
 mod transaction_outcome;
 mod usage;
 
-pub use access::ClientQuota;
+pub use access::{ClientQuota, has_authorizer};
 pub use activity::{Activity, BrokerActivity, Clients, Disks, Flow, Report, Store, Throttled};
 pub use assignment::{TopicPartitions, decode_assignment, encode_assignment, encode_subscription};
 pub use balance::balance_status_of;

@@ -17,14 +17,7 @@ impl Cluster {
     /// All ACLs, by resource. Only a cluster that lists a numeric principal gets a second request.
     #[reactor::boxed(?Send)]
     pub async fn portable_acls(&self) -> Result<Vec<DescribeAclsResource>, AskError> {
-        let all = DescribeAclsRequest::default()
-            .with_resource_type_filter(ANY)
-            .with_resource_name_filter(None)
-            .with_pattern_type_filter(ANY)
-            .with_principal_filter(None)
-            .with_host_filter(None)
-            .with_operation(ANY)
-            .with_permission_type(ANY);
+        let all = all_acls();
         let listed = self.acls(&all).await?;
         if !principals(&listed).any(is_numeric) {
             return Ok(listed);
@@ -40,6 +33,18 @@ impl Cluster {
             Err(error) => Err(error),
         }
     }
+}
+
+/// The filter that every ACL passes.
+pub(crate) fn all_acls() -> DescribeAclsRequest {
+    DescribeAclsRequest::default()
+        .with_resource_type_filter(ANY)
+        .with_resource_name_filter(None)
+        .with_pattern_type_filter(ANY)
+        .with_principal_filter(None)
+        .with_host_filter(None)
+        .with_operation(ANY)
+        .with_permission_type(ANY)
 }
 
 /// `None`: the cluster has taken the filter for the name of one principal, as Kafka does.

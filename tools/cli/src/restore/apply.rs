@@ -42,7 +42,14 @@ pub async fn restore(
         ..Outcome::default()
     };
     let metadata = &plan.source.metadata;
-    if plan.cluster.is_some() {
+    if let Some(whole) = &plan.cluster {
+        // With `allow.everyone.if.no.acl.found` or a wide ALLOW, a topic would be open until its ACLs arrive.
+        if !whole.is_without_acls {
+            outcome
+                .settings
+                .acls_of_resources(cluster, &metadata.acls)
+                .await?;
+        }
         if plan.mode == Mode::Real {
             fence::cluster(bucket, &plan.source.cluster_id, own_id).await?;
         }
@@ -63,9 +70,9 @@ pub async fn restore(
     }
     if let Some(whole) = &plan.cluster {
         outcome.settings.quotas(cluster, &metadata.quotas).await?;
-        // The ACLs may deny everything to the user who runs this command.
+        // These ACLs may deny every further change to the user who runs this command.
         if !whole.is_without_acls {
-            outcome.settings.acls(cluster, &metadata.acls).await?;
+            outcome.settings.acls_of_cluster(cluster, &metadata.acls).await?;
         }
     }
     Ok(outcome)

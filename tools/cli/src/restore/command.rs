@@ -20,9 +20,6 @@ use crate::{CliError, output};
 pub struct RestoreCluster {
     #[command(flatten)]
     restore: Restore,
-    /// Restore no ACLs. Required if the new cluster has no authorizer for them, or if no backup of the metadata can be read.
-    #[arg(long)]
-    without_acls: bool,
     /// Leave out this topic, for example until its lost objects are back. Can be repeated. `ringlog topic restore` can add it later.
     #[arg(long, value_name = "TOPIC")]
     without_topic: Vec<String>,
@@ -58,6 +55,10 @@ struct Restore {
     /// Replicas of each partition [default: as before, but at most the number of brokers].
     #[arg(long, short, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
+    /// Restore the records without their ACLs. Required if the new cluster has no authorizer for them, if it lacks the ACLs of a single
+    /// topic that is restored, or if no backup of the metadata can be read.
+    #[arg(long)]
+    without_acls: bool,
     /// Show what would be restored and what may be lost, and change nothing.
     #[arg(long)]
     dry_run: bool,
@@ -96,7 +97,6 @@ impl RestoreCluster {
 
     fn scope(&self) -> Scope<'_> {
         Scope::Cluster {
-            is_without_acls: self.without_acls,
             left_out: &self.without_topic,
             wants_newest_offsets: self.newest_offsets,
         }
@@ -127,6 +127,7 @@ impl Restore {
             mode: if self.drill { Mode::Drill } else { Mode::Real },
             replication_factor: self.replication_factor,
             topic_ids: &self.topic_id,
+            is_without_acls: self.without_acls,
         };
         let destination = Destination::check(cluster, bucket, &self.url, order.mode).await?;
         let source = Source::choose(

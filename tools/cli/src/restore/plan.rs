@@ -1,15 +1,15 @@
 //! The plan of a restore. Making it changes nothing, and finds the changes that the new cluster would reject.
 
-use client::{Cluster, ConfigSource, NewTopic, Resource, retry};
+use client::{Cluster, ConfigSource, NewTopic, Resource};
 use config::{RESTORED, Restored};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use kafka_protocol::messages::DescribeAclsRequest;
 use metadata::controller::InternalTopic;
 use operations::listed;
 use tiered::bucket::Bucket;
 use tiered::format::backup::{Configs, SavedRecords};
-use types::{ErrorCode, LeaderEpoch, ResourceType};
+use types::LeaderEpoch;
 
+use super::acls;
 use super::destination::Destination;
 use super::offsets::PlannedOffsets;
 use super::settings::is_of_one_broker;
@@ -26,6 +26,7 @@ pub struct Order<'a> {
     pub mode: Mode,
     pub replication_factor: Option<i16>,
     pub topic_ids: &'a [String],
+    pub is_without_acls: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +40,6 @@ pub enum Mode {
 pub enum Scope<'a> {
     Topic(&'a str),
     Cluster {
-        is_without_acls: bool,
         left_out: &'a [String],
         wants_newest_offsets: bool,
     },
@@ -110,21 +110,16 @@ impl Plan {
         order: &Order<'_>,
     ) -> Result<Plan, CliError> {
         let (scope, replication_factor) = (order.scope, order.replication_factor);
-        if let Scope::Cluster {
-            is_without_acls,
-            left_out,
-            ..
-        } = scope
+        if !order.is_without_acls {
+            acls::check(cluster, &source, scope.topic()).await?;
+        }
+        if let Scope::Cluster { left_out, .. } = scope
+            && let Some(name) = left_out.iter().find(|name| !source.has(name))
         {
-            if !is_without_acls {
-                check_acls(cluster, &source).await?;
-            }
-            if let Some(name) = left_out.iter().find(|name| !source.has(name)) {
-                return Err(CliError::Restore(format!(
-                    "--without-topic: cluster {} had no topic {name:?}",
-                    source.cluster_id
-                )));
-            }
+            return Err(CliError::Restore(format!(
+                "--without-topic: cluster {} had no topic {name:?}",
+                source.cluster_id
+            )));
         }
         let old = OldTopic::find(bucket, &source, |name| scope.includes(name), order.topic_ids).await?;
         if let Some(name) = scope.topic()
@@ -209,7 +204,6 @@ impl Plan {
         let whole = match scope {
             Scope::Topic(_) => None,
             Scope::Cluster {
-                is_without_acls,
                 left_out,
                 wants_newest_offsets,
             } => {
@@ -220,7 +214,7 @@ impl Plan {
                 }
                 Some(PlannedCluster {
                     offsets,
-                    is_without_acls,
+                    is_without_acls: order.is_without_acls,
                     left_out: left_out.to_vec(),
                 })
             }
@@ -293,38 +287,6 @@ fn probe(name: &str) -> NewTopic<'_> {
         replication_factor: 1,
         ..NewTopic::named(name)
     }
-}
-
-/// Records that ACLs have protected must not become public by mistake.
-async fn check_acls(cluster: &Cluster, source: &Source) -> Result<(), CliError> {
-    let acl_count = source.metadata.acls.len();
-    if source.saved_ms.is_none() {
-        return Err(CliError::Restore(format!(
-            "cluster {} has no readable backup of its metadata, so no config and no ACL comes back: pass --without-acls to restore its records",
-            source.cluster_id
-        )));
-    }
-    if acl_count > 0 && !has_authorizer(cluster).await? {
-        return Err(CliError::Restore(format!(
-            "the backup has ACLs ({acl_count}), but the new cluster has no authorizer, so every client could read everything: set \
-             authorizer.class.name, or pass --without-acls"
-        )));
-    }
-    Ok(())
-}
-
-async fn has_authorizer(cluster: &Cluster) -> Result<bool, CliError> {
-    const ANY: i8 = 1;
-    let request = DescribeAclsRequest::default()
-        .with_resource_type_filter(ResourceType::Cluster.code())
-        .with_resource_name_filter(None)
-        .with_pattern_type_filter(ANY)
-        .with_principal_filter(None)
-        .with_host_filter(None)
-        .with_operation(ANY)
-        .with_permission_type(ANY);
-    let answer = retry(cluster.timeout(), async || cluster.ask_any(&request).await).await?;
-    Ok(ErrorCode::from_code(answer.error_code) != ErrorCode::SecurityDisabled)
 }
 
 impl PlannedTopic {

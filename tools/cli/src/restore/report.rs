@@ -395,7 +395,7 @@ fn notes(plan: &Plan) -> Vec<String> {
     }
     if restored_acl_count(plan) > 0 {
         notes.push(
-            "the ACLs may lock you out: create the users first (`ringlog user create`), and name your own in the brokers' super.users"
+            "the ACLs come first, and may lock you out: create the users (`ringlog user create`), and name your own in the brokers' super.users"
                 .to_owned(),
         );
     }

@@ -1,4 +1,5 @@
-//! Restores configs, offsets, quotas and ACLs. The cluster's refusal of one of them does not stop the others.
+//! Restores configs, offsets, quotas and ACLs. The cluster's refusal of one of them does not stop the others, unless it would leave
+//! records unprotected.
 
 use std::collections::BTreeMap;
 
@@ -7,19 +8,17 @@ use futures_util::{StreamExt, stream};
 use kafka_protocol::messages::IncrementalAlterConfigsRequest;
 use kafka_protocol::messages::alter_client_quotas_request::OpData;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use metadata::acl::AclBinding;
 use metadata::image::ResourceKind;
 use operations::quota::{Entity, alter as alter_entity};
 use tiered::format::backup::{SavedAcl, SavedConfigs, SavedOffset, SavedQuota};
 use types::{ErrorCode, LeanCollect, ResourceType};
 
+use super::acls;
 use super::offsets::PlannedOffsets;
 use super::plan::Plan;
 use crate::CliError;
 
 const GROUPS_AT_ONCE: usize = 16;
-/// Below the controller's limit for one request.
-const ACLS_PER_REQUEST: usize = 1000;
 
 #[derive(Default)]
 pub struct Settings {
@@ -111,24 +110,18 @@ impl Settings {
         Ok(())
     }
 
-    pub async fn acls(&mut self, cluster: &Cluster, saved: &[SavedAcl]) -> Result<(), CliError> {
-        let bindings = saved.iter().cloned().map(|acl| AclBinding {
-            resource_type: acl.resource_type,
-            resource_name: acl.resource_name,
-            pattern_type: acl.pattern_type,
-            principal: acl.principal,
-            host: acl.host,
-            operation: acl.operation,
-            permission_type: acl.permission_type,
-        });
-        // Those of the cluster decide who may add more, so they are in the last request.
-        let (of_cluster, others): (Vec<_>, Vec<_>) =
-            bindings.partition(|acl| acl.resource_type == ResourceType::Cluster.code());
-        for entries in others
-            .chunks(ACLS_PER_REQUEST)
-            .chain(of_cluster.chunks(ACLS_PER_REQUEST))
-        {
-            self.note(operations::acl::add(cluster, entries).await)?;
+    /// Fails at a refusal, because no topic may be restored without its ACLs.
+    pub async fn acls_of_resources(&mut self, cluster: &Cluster, saved: &[SavedAcl]) -> Result<(), CliError> {
+        for entries in acls::requests(saved.iter().filter(|acl| !is_of_cluster(acl))) {
+            operations::acl::add(cluster, &entries).await?;
+            self.change_count += 1;
+        }
+        Ok(())
+    }
+
+    pub async fn acls_of_cluster(&mut self, cluster: &Cluster, saved: &[SavedAcl]) -> Result<(), CliError> {
+        for entries in acls::requests(saved.iter().filter(|acl| is_of_cluster(acl))) {
+            self.note(operations::acl::add(cluster, &entries).await)?;
         }
         Ok(())
     }
@@ -145,6 +138,10 @@ impl Settings {
         }
         Ok(())
     }
+}
+
+fn is_of_cluster(acl: &SavedAcl) -> bool {
+    acl.resource_type == ResourceType::Cluster.code()
 }
 
 async fn set_configs(

@@ -55,6 +55,7 @@ pub fn of(node: &Node, image: &ClusterImage) -> MetadataBackup {
             .filter(|saved| !(saved.values.is_empty() && saved.omitted.is_empty()))
             .collect(),
         acls: acls.collect(),
+        has_authorizer: node.config.protection().is_authorized,
         quotas: quotas.collect(),
         users,
     }
