@@ -2,6 +2,7 @@
 
 from broker import Broker
 from browser import assert_fits, change, expect, tab
+from secured import AUTHORIZER
 from shell import Shell
 from suite import wait_until
 from tables import assert_done, await_rows, row_of, rows
@@ -59,11 +60,25 @@ def failing_over(t, page, source, shell):
         wait_until(lambda: states(shell)["stock"] == "promoted", "the failover", every=0.2)
 
 
+def without_acls(t, page, _, shell):
+    with t.case("a source with an authorizer needs the consent to copy without its ACLs"), Broker(AUTHORIZER) as source:
+        Shell(source.bootstrap).text("topic create salaries -p 1")
+        page.goto("mirrors")
+        change(page, "Check a source", {"Source": source.bootstrap})
+        expect(page.get_by_text("this cluster has none").first).to_be_visible()
+        page.goto("mirrors")
+        change(page, "Check a source", {"Source": source.bootstrap, "Copy the records without their ACLs": True})
+        page.get_by_label("Name of the link").fill("open")
+        page.get_by_role("button", name="Create link").click()
+        assert_done(page, "Created the link open.")
+        assert shell.json("mirror status open")["links"][0]["link"]["skips_acls"]
+
+
 def run(t, browser):
     with Broker() as source, Broker() as broker, tab(browser, f"http://127.0.0.1:{broker.admin_port}/console/") as page:
         there, shell = Shell(source.bootstrap), Shell(broker.bootstrap)
         for topic in ["orders", "payments", "stock"]:
             there.text(f"topic create {topic} -p 1")
             there.produce(topic, 0, 3)
-        for case in [creating, promoting, failing_over]:
+        for case in [creating, promoting, failing_over, without_acls]:
             case(t, page, source, shell)

@@ -16,11 +16,12 @@ sys.path.append(str(ROOT / "tests/clients/oauthbearer"))
 from issuer import AUDIENCE, CLIENT, NAME, Issuer
 
 PLAIN_MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule"
+OPEN = {"allow.everyone.if.no.acl.found": "true"}
 PASSWORDS = ["first-Secret-71", "second-Secret-72"]
 
 
 def run(t, lab):
-    lab.cases(scram, acls, denial, plain, bearer)
+    lab.cases(scram, acls, denial, first_acls, first_prefix, unenforced, unlisted, plain, bearer)
 
 
 def assert_no_secret(link, *secrets):
@@ -40,8 +41,8 @@ def scram(scene):
     [kafka], topic = source.nodes, source.create("scram")
 
     def use(password):
-        return scene.config_file({"security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-256", "ssl.truststore.type": "PEM",
-                                  "ssl.truststore.location": kafka.home / "ca.pem",
+        return scene.config_file({"bootstrap.servers": kafka.secure, "security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-256",
+                                  "ssl.truststore.type": "PEM", "ssl.truststore.location": kafka.home / "ca.pem",
                                   "sasl.jaas.config": f'{SCRAM_MODULE} required username="{user}" password="{password}";'})
 
     source.write(topic, ["first"])
@@ -114,9 +115,83 @@ def denial(scene):
     link = scene.link(source=source, target=target).create(copies_access=True)
     topic = source.create("denial")
     link.await_equal(topic)
+    assert_acl_is_first(target, "User:eve", topic)
+
+
+def assert_acl_is_first(target, principal, topic):
     lines = target.run("cluster", "log")[1].splitlines()
-    [denied, created] = [next(at for at, line in enumerate(lines) if word in line) for word in ("User:eve", f"topic {topic} is created")]
-    assert denied < created, lines
+    [protected, created] = [next(at for at, line in enumerate(lines) if word in line) for word in (principal, f"topic {topic} is created")]
+    assert protected < created, lines
+
+
+def first_acls(scene):
+    """a link for all topics copies the ACLs before its first mirror, which this cluster would serve to everybody"""
+    source, target = scene.ringlog(settings=AUTHORIZER), scene.ringlog(settings=AUTHORIZER | OPEN)
+    topic = source.create(scene.name)
+    source.run("acl", "add", "--allow-principal", "User:ann", "--topic", topic, "--operation", "read")
+    scene.link(source, target).run("create", "--source", source.bootstrap)
+    assert_acl_is_first(target, "User:ann", topic)
+
+
+def first_prefix(scene):
+    """the ALLOW of a prefix arrives before the first mirror that it closes to others"""
+    source, target = scene.ringlog(settings=AUTHORIZER), scene.ringlog(settings=AUTHORIZER | OPEN)
+    topic = source.create(scene.name)
+    source.run("acl", "add", "--allow-principal", "User:ann", "--topic", "fir", "--resource-pattern-type", "prefixed", "--operation", "read")
+    scene.link(source, target).create(copies_access=True)
+    assert_acl_is_first(target, "User:ann", topic)
+
+
+def assert_only_without_acls(link, reason):
+    """Neither the check nor the creation of another link with this source passes, except with --no-acls."""
+    for words in [["check"], ["create", "second"]]:
+        said = link.target.refusal("mirror", *words, "--source", link.source.bootstrap, "--topic", "none")
+        assert reason in said and "--no-acls" in said, said
+    same([status["link"]["name"] for status in link.target.json("mirror", "status")["links"]], [link.name])
+    assert "--no-acls" in link.target.run("mirror", "check", "--source", link.source.bootstrap, "--topic", "none", "--no-acls")[1]
+
+
+def unenforced(scene):
+    """when the source gets an authorizer, a cluster without one gets no further record or topic, until the link has --no-acls"""
+    source, target = scene.ringlog(), scene.ringlog()
+    topic = source.create(scene.name)
+    source.write(topic, ["public"])
+    link = scene.link(source, target).create(copies_access=True)
+    link.await_equal(topic)
+    source.nodes[0].settings |= AUTHORIZER
+    source.nodes[0].restart()
+    source.write(topic, ["confidential"])
+    later = source.create(f"{topic}-later")
+    link.wait(lambda: "has none" in (link.topic(topic)["problem"] or {}).get("cause", ""), "the copy to stop")
+    link.wait(lambda: later in [found["topic"] for found in link.status()["problems"]], "the new topic to wait")
+    assert_only_without_acls(link, "authorizer.class.name")
+    same((logs.values(target, topic), target.partitions(later)), (["public"], {}))
+    link.run("alter", "--no-acls")
+    link.await_equal(topic, later)
+    link.await_no_problem()
+    assert "authorizer.class.name" in target.refusal("mirror", "alter", link.name, "--acls")
+
+
+def unlisted(scene):
+    """while a link may not list the ACLs, its mirrors copy under the known ones, and new topics and the promotion wait"""
+    source, target = scene.ringlog(settings=AUTHORIZER | OPEN | {"super.users": "User:admin"}), scene.ringlog(settings=AUTHORIZER)
+    topic, denial = source.create(scene.name), ("ANONYMOUS", "deny", "describe", "broker", "kafka-cluster")
+    source.client.add_acl("ANONYMOUS", "allow", "all", "broker", "kafka-cluster")
+    link = scene.link(source, target).create(copies_access=True)
+    source.client.add_acl(*denial)
+    link.await_problem("denied")
+    later = source.create(f"{topic}-later")
+    source.write(topic, ["x"])
+    link.await_equal(topic)
+    link.wait(lambda: later in [found["topic"] for found in link.status()["problems"]], "the new topic to wait")
+    assert_only_without_acls(link, "DESCRIBE on the cluster")
+    same(target.partitions(later), {})
+    assert "may not list" in target.refusal("mirror", "promote", link.name, "--topic", topic, "--dry-run")
+    link.run("promote", "--topic", topic, "--no-wait", "--yes")
+    link.wait(lambda: "ACLs" in (link.topic(topic)["waits_for"] or ""), "the promotion to wait")
+    source.client.remove_acl(*denial)
+    link.await_state(topic, "promoted")
+    link.await_equal(later)
 
 
 def with_sasl(scene, settings):
@@ -130,14 +205,18 @@ def with_sasl(scene, settings):
 
 
 def plain(scene):
-    """a link authenticates with PLAIN, and its file cannot be used for another address"""
+    """a link authenticates with PLAIN, and its file is used only for the address that it names"""
     source, address = with_sasl(scene, {"sasl.enabled.mechanisms": "PLAIN",
                                         "listener.name.secure.plain.sasl.jaas.config": f'{PLAIN_MODULE} required user_ann="{PASSWORDS[0]}";'})
-    file = scene.config_file({"bootstrap.servers": address, "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
-                              "sasl.jaas.config": f'{PLAIN_MODULE} required username="ann" password="{PASSWORDS[0]}";'})
+    login = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
+             "sasl.jaas.config": f'{PLAIN_MODULE} required username="ann" password="{PASSWORDS[0]}";'}
     link = scene.link(source, scene.ringlog())
+    said = link.target.refusal("mirror", "check", *link.selection(address), "--source-config", scene.config_file(login))
+    assert f"bootstrap.servers={address}" in said, said
+    file = scene.config_file(login | {"bootstrap.servers": address})
     assert "bootstrap.servers" in link.target.refusal("mirror", "create", link.name, *link.selection(), "--source-config", file)
     link.create("--source-config", file, address=address).await_equal(scene.name)
+    assert "bootstrap.servers" in link.target.refusal("mirror", "alter", link.name, "--source", source.bootstrap)
     assert_no_secret(link, PASSWORDS[0])
 
 
@@ -150,8 +229,8 @@ def bearer(scene):
                                         "sasl.oauthbearer.expected.issuer": NAME, "connections.max.reauth.ms": "3000",
                                         "sasl.oauthbearer.jwks.endpoint.url": f"http://127.0.0.1:{port}/keys"})
     name, secret = CLIENT.split(":")
-    file = scene.config_file({"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "OAUTHBEARER", "sasl.oauthbearer.scope": "a b",
-                              "sasl.oauthbearer.token.endpoint.url": f"http://127.0.0.1:{port}/token",
+    file = scene.config_file({"bootstrap.servers": address, "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "OAUTHBEARER",
+                              "sasl.oauthbearer.scope": "a b", "sasl.oauthbearer.token.endpoint.url": f"http://127.0.0.1:{port}/token",
                               "sasl.oauthbearer.client.credentials.client.id": name, "sasl.oauthbearer.client.credentials.client.secret": secret})
     link = scene.link(source, scene.ringlog()).create("--source-config", file, address=address)
     link.await_equal(scene.name)

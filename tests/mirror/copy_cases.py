@@ -153,7 +153,7 @@ def read_only(scene):
         else:
             raise AssertionError(f"a user has changed {key}")
     assert "Promote" in target.refusal("mirror", "delete", link.name, "--yes")
-    target.refusal("mirror", "create", link.name, *link.selection())
+    target.refusal("mirror", "create", link.name, *link.selection(), "--no-acls")
     link.await_equal(topic)
 
 
@@ -163,11 +163,11 @@ def check(scene):
     source.write(source.create("check-orders", 2), ["x" * 1000] * 20)
     source.create("check-excluded")
     source.client.set_password("check-user", "secret")
-    report = link.target.json("mirror", "check", *link.selection(), "--exclude", ".*-excluded")
+    report = link.target.json("mirror", "check", *link.selection(), "--no-acls", "--exclude", ".*-excluded")
     same([(topic["name"], topic["partition_count"], topic["record_count"]) for topic in report["topics"]], [("check-orders", 2, 20)])
     same((report["source_broker_count"], report["problems"]), (1, []))
     assert 20_000 <= report["bytes"] < 30_000 and "SCRAM" in str(report["omissions"]), report
-    assert "check-orders" in link.target.run("mirror", "check", *link.selection())[1]
+    assert "check-orders" in link.target.run("mirror", "check", *link.selection(), "--no-acls")[1]
     same(link.target.partitions("check-orders"), {})
     everything = link.target.run("mirror", "check", "--source", source.bootstrap, "--json", check=False)[1]
     assert "check-excluded" in everything and '"__consumer_offsets"' not in everything, everything

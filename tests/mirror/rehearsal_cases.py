@@ -62,8 +62,8 @@ def dry_run(scene):
     for group in ["dry-run-group", "not-dry-run"]:
         source.client.set_offset(group, busy, 0)
     source.client.begin(pending, pending, ["open"])
-    file = scene.config_file({"security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-256", "ssl.truststore.type": "PEM",
-                              "ssl.truststore.location": kafka.home / "ca.pem",
+    file = scene.config_file({"bootstrap.servers": kafka.secure, "security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-256",
+                              "ssl.truststore.type": "PEM", "ssl.truststore.location": kafka.home / "ca.pem",
                               "sasl.jaas.config": f'{SCRAM_MODULE} required username="{user}" password="secret";'})
     link, done = scene.link().create("--source-config", file, address=kafka.secure), threading.Event()
 
@@ -114,7 +114,7 @@ def adopted(scene):
         target.move_leader(topic)
         logs.values(target, topic)  # opens the log, which then has an epoch above the source's
     link = scene.link()
-    same([one["record_count"] for one in target.json("mirror", "check", *link.selection())["topics"]], [4, 0])
+    same([one["record_count"] for one in target.json("mirror", "check", *link.selection(), "--no-acls")["topics"]], [4, 0])
     target.create(wide, 2)
     link.create().await_equal(topic)
     assert "2 partitions instead of 1" in link.await_problem("name_taken", wide)["cause"]

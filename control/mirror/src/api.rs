@@ -137,6 +137,7 @@ pub struct LinkChange {
     pub bytes_per_second: Option<u64>,
     pub topics: Option<Vec<String>>,
     pub excluded_topics: Option<Vec<String>>,
+    pub skips_acls: Option<bool>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

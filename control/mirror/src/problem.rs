@@ -25,7 +25,7 @@ pub enum ProblemKind {
     ConfigFile,
     Unreachable,
     Authentication,
-    /// The link's principal lacks an ACL on the source.
+    /// The link's principal lacks an ACL on the source, or the link would drop the source's ACLs.
     Denied,
     SameCluster,
     /// The source's address leads to a cluster with another id.

@@ -51,7 +51,7 @@ pub struct Rounds {
     /// The round that copied the configs has found a topic of the source that the link selects, and that has
     /// no mirror.
     pub leaves_topics_behind: bool,
-    /// With any result. An ACL that cannot be copied is a problem of the link, and loses no record.
+    /// A round that has listed the source's ACLs. One that this cluster rejects is a problem of the link, and loses no record.
     pub access: Option<Instant>,
     /// A round that has copied all offsets, except those of the topics in `lacking_offsets`.
     pub groups: Option<Instant>,

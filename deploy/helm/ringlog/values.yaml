@@ -54,7 +54,8 @@ config: {}
 env: []
 envFrom: []
 # Further volumes of the pod and mounts of the container, such as a keytab or the key for a bucket.
-# For `ringlog mirror create --source-config FILE_NAME`, put the client properties into a Secret under the key FILE_NAME:
+# For `ringlog mirror create --source-config FILE_NAME`, put the client properties, with bootstrap.servers, into a Secret under the key
+# FILE_NAME:
 #   config: {ringlog.mirror.config.dir: /etc/ringlog/mirrors}
 #   extraVolumes: [{name: mirrors, secret: {secretName: ringlog-mirrors, defaultMode: 288}}]
 #   extraVolumeMounts: [{name: mirrors, mountPath: /etc/ringlog/mirrors, readOnly: true}]

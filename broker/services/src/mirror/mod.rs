@@ -9,6 +9,7 @@
 //! | `groups/` | main thread | copies the offsets of groups |
 //! | `compaction` | main thread | asks the source before this broker compacts a mirror |
 //! | `copy/` | each shard | fetches the records from the source, and appends them |
+//! | `source_acls` | | keeps a link from dropping the source's ACLs |
 //! | `source`, `source_marks`, `local` | | connections to the source, and to this cluster |
 
 mod catalog;
@@ -23,6 +24,7 @@ mod requests;
 mod rollback;
 mod service;
 mod source;
+mod source_acls;
 mod source_marks;
 mod status;
 mod truncation;

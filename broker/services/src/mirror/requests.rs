@@ -23,7 +23,7 @@ use super::refusals::{
     check_no_rollback, find, invalid, lacks_mirrors, links_with, of_controller, of_source,
 };
 use super::status::{self, RoundStart};
-use super::{local, rollback, source, truncation};
+use super::{local, rollback, source, source_acls, truncation};
 use crate::jobs::{self, JobKind};
 
 /// How long a request creates mirrors. It leaves time for the status within the 30 s of a command.
@@ -164,6 +164,7 @@ async fn create(host: &Host, link: MirrorLink) -> Answer {
     metadata::controller::check_mirror_support(&*current_image(host).await?).map_err(of_controller)?;
     let began = reactor::now();
     let (link, source) = reach(host, link).await?;
+    check_acls(host, &link, &source).await?;
     let topics = catalog::list_source_topics(&source, &link)
         .await
         .map_err(of_source)?;
@@ -176,7 +177,7 @@ async fn create(host: &Host, link: MirrorLink) -> Answer {
         &VisibleTopics::default(),
     )?;
     let left = (began + CREATION_TIMEOUT).saturating_since(reactor::now());
-    let outcome = create_mirrors(host, &link, &source, &topics, left).await;
+    let outcome = create_mirrors(host, &link, &source, topics, left).await;
     let image = current_image(host).await?;
     let mut facts = status::facts(host, &image, link, &[]).await;
     if let Some(outcome) = outcome {
@@ -186,24 +187,37 @@ async fn create(host: &Host, link: MirrorLink) -> Answer {
     Ok(MirrorResponse::Status(vec![merge(facts, Partitions::Worst)]))
 }
 
+async fn check_acls(host: &Host, link: &MirrorLink, source: &Cluster) -> Result<(), Refusal> {
+    let listed = Box::pin(source_acls::list(&host.node, link, source)).await;
+    listed.map(drop).map_err(of_source)
+}
+
 /// `None` after the timeout.
 async fn create_mirrors(
     host: &Host,
     link: &MirrorLink,
     source: &Cluster,
-    topics: &SourceTopics,
+    mut topics: SourceTopics,
     timeout: Duration,
 ) -> Option<TopicsOutcome> {
-    let mut backoff = AdoptionBackoff::default();
-    let syncing = catalog::sync_topics(
-        &host.main,
-        &host.node,
-        source,
-        link,
-        topics,
-        ConfigRefresh::None,
-        &mut backoff,
-    );
+    let (main, node, mut backoff) = (&host.main, &host.node, AdoptionBackoff::default());
+    let syncing = async {
+        let upcoming = catalog::upcoming_topics(main, link, &topics).await;
+        if !upcoming.is_empty() {
+            let protecting = catalog::protect_upcoming(main, node, source, link, upcoming);
+            topics.obstacle = Box::pin(protecting).await.err();
+        }
+        let syncing = catalog::sync_topics(
+            main,
+            node,
+            source,
+            link,
+            &topics,
+            ConfigRefresh::None,
+            &mut backoff,
+        );
+        Box::pin(syncing).await
+    };
     reactor::timeout(timeout, Box::pin(syncing)).await.ok()
 }
 
@@ -212,6 +226,7 @@ async fn alter(host: &Host, before: MirrorLink, change: LinkChange) -> Answer {
     link.source = change.source.unwrap_or(link.source);
     link.topics = change.topics.unwrap_or(link.topics);
     link.excluded_topics = change.excluded_topics.unwrap_or(link.excluded_topics);
+    link.skips_acls = change.skips_acls.unwrap_or(link.skips_acls);
     if let Some(file) = change.config_file {
         link.config_file = Some(file).filter(|file| !file.is_empty());
     }
@@ -219,8 +234,10 @@ async fn alter(host: &Host, before: MirrorLink, change: LinkChange) -> Answer {
         link.bytes_per_second = Some(rate).filter(|rate| *rate > 0);
     }
     link.validate().map_err(invalid)?;
-    if (&link.source, &link.config_file) != (&before.source, &before.config_file) {
-        host.source(&link, None).await.map_err(of_source)?;
+    let needs_acls = before.skips_acls && !link.skips_acls;
+    if needs_acls || (&link.source, &link.config_file) != (&before.source, &before.config_file) {
+        let source = host.source(&link, None).await.map_err(of_source)?;
+        check_acls(host, &link, &source).await?;
     }
     replace(host, &before, link).await
 }
@@ -249,7 +266,7 @@ async fn promote(host: &Host, link: &MirrorLink, topics: Vec<String>) -> Answer 
         && let Ok(Ok((source, found))) =
             reactor::timeout(LISTING_TIMEOUT, host.list_source_topics(link)).await
     {
-        match create_mirrors(host, link, &source, &found, CREATION_TIMEOUT).await {
+        match create_mirrors(host, link, &source, found, CREATION_TIMEOUT).await {
             Some(outcome) if outcome.is_complete => {}
             outcome => {
                 return Err(lacks_mirrors(

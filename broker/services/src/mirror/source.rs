@@ -15,6 +15,8 @@ use net::tls::{ClientTlsError, HandshakeError, LoadError};
 use node::Node;
 use types::ErrorCode;
 
+use super::source_acls;
+
 /// For quotas and request logs on the source.
 const CLIENT_ID: &str = "ringlog-mirror";
 /// The longest wait for a connection or a response without records. A guess: far above a round trip between continents.
@@ -55,7 +57,7 @@ pub async fn connect_to_link(node: &Node, link: &MirrorLink, addresses: &str) ->
     reach(node, addresses, security, Some(&link.source_cluster_id)).await
 }
 
-/// One verified connection to a broker of the link's source: the first of `addresses`, separated by commas, that answers.
+/// One verified connection for the copy of records: to the first of `addresses`, separated by commas, that answers.
 pub async fn connect_to_broker(
     node: &Node,
     link: &MirrorLink,
@@ -63,7 +65,9 @@ pub async fn connect_to_broker(
 ) -> Result<Rc<Client>, Problem> {
     let cluster = connect_to_link(node, link, addresses).await?;
     // This is the connection that has just answered.
-    cluster.any().await.map_err(|error| problem_of(&error))
+    let broker = cluster.any().await.map_err(|error| problem_of(&error))?;
+    Box::pin(source_acls::check_enforced(node, link, &broker)).await?;
+    Ok(broker)
 }
 
 async fn reach(
@@ -114,6 +118,15 @@ fn innermost(error: &AskError) -> &AskError {
         AskError::Bootstrap { source, .. } | AskError::OutcomeUnknown(source) => innermost(source),
         error => error,
     }
+}
+
+/// Whether the source does not serve this kind of request.
+pub fn lacks_api(error: &AskError) -> bool {
+    let is_unknown = matches!(
+        error,
+        AskError::Connection(ClientError::NotServed { .. } | ClientError::NoCommonVersion { .. })
+    );
+    is_unknown || error.code() == Some(ErrorCode::UnsupportedVersion)
 }
 
 /// The problem that a failed request to the source stands for.
@@ -245,7 +258,10 @@ fn read(path: &Path, source: &str) -> Result<Security, String> {
     let values = config::client_properties(&bytes, &Environment::of_process(reactor::disk::read));
     let values = values.map_err(|error| of_settings(&error))?;
     if !permits(&values, source) {
-        return Err("its bootstrap.servers lacks an address of the link's source".to_owned());
+        return Err(format!(
+            "its credentials go only to the addresses in its bootstrap.servers. If they are meant for this source, it needs the line \
+             `bootstrap.servers={source}`"
+        ));
     }
     Security::of(path, &values).map_err(|error| match error {
         SecurityError::File { source, .. } => source.kind().to_string(),
@@ -269,18 +285,18 @@ fn read(path: &Path, source: &str) -> Result<Security, String> {
     })
 }
 
-/// Whether the file's credentials may be sent to all addresses of the source.
+/// Whether the file names all addresses of the source. A user who may create links chooses these, but may not know the credentials.
 fn permits(values: &Overrides, source: &str) -> bool {
-    fn addresses(list: &str) -> impl Iterator<Item = &str> {
-        let listed = list
-            .split(',')
-            .map(str::trim)
-            .filter(|address| !address.is_empty());
-        listed.map(|address| address.split_once("://").map_or(address, |(_, rest)| rest))
-    }
-    values.get("bootstrap.servers").is_none_or(|permitted| {
-        addresses(source).all(|address| addresses(permitted).any(|one| one.eq_ignore_ascii_case(address)))
-    })
+    let listed = values.get("bootstrap.servers").map_or("", String::as_str);
+    let permitted = listed.split(',').map(str::trim);
+    let permitted: Vec<&str> = permitted
+        .map(|address| address.split_once("://").map_or(address, |(_, rest)| rest))
+        .collect();
+    let mut addresses = source
+        .split(',')
+        .map(str::trim)
+        .filter(|address| !address.is_empty());
+    addresses.all(|address| permitted.iter().any(|one| one.eq_ignore_ascii_case(address)))
 }
 
 fn of_settings(error: &SettingsError) -> String {
@@ -314,9 +330,10 @@ mod tests {
 
     /// Breaks in production: a user who may create links sends the source's password to a server of their own.
     #[test]
-    fn a_file_with_addresses_permits_only_those() {
+    fn a_file_permits_only_the_addresses_that_it_names() {
         let values = |list: &str| Overrides::from([("bootstrap.servers".to_owned(), list.to_owned())]);
-        assert!(permits(&Overrides::new(), "a:1"));
+        assert!(!permits(&Overrides::new(), "a:1"));
+        assert!(!permits(&values("a:1"), "c:3://a:1"));
         assert!(permits(&values("SASL_SSL://A:1, b:2"), "b:2,a:1"));
         assert!(!permits(&values("a:1,b:2"), "a:1,c:3"));
         assert!(!permits(&values("a:1"), "a:2"));

@@ -38,9 +38,9 @@ pub enum AclVerdict {
 pub struct AclScope<'a> {
     pub link: &'a MirrorLink,
     pub selection: &'a MirrorSelection,
-    /// The link's topics. Among them may be some that it no longer selects.
+    /// The link's topics, and those that it is about to create. Among them may be some that it no longer selects.
     pub topics: BTreeSet<String>,
-    /// Topics of the source that are about to become mirrors. Only their DENYs are copied ahead: a local topic may have taken the name.
+    /// Topics of the source that may become mirrors, but whose names local topics have. Only their DENYs are copied ahead.
     pub upcoming: BTreeSet<String>,
 }
 
@@ -132,7 +132,7 @@ mod tests {
         }
     }
 
-    /// The link has the topics `orders-eu` and `dropped`, and is about to create `salaries-eu`.
+    /// The link has the topics `orders-eu` and `dropped`. A local topic has taken the name of the source's `salaries-eu`.
     fn judge(patterns: &[&str], acl: Acl<'_>) -> AclVerdict {
         let patterns: Vec<String> = patterns.iter().map(|pattern| (*pattern).to_owned()).collect();
         let link = MirrorLink {

@@ -28,9 +28,6 @@ pub struct Create {
     /// Use tiered storage for new mirrors that are not compacted.
     #[arg(long)]
     tiered: bool,
-    /// Do not copy ACLs.
-    #[arg(long)]
-    no_acls: bool,
     /// Do not copy client quotas.
     #[arg(long)]
     no_quotas: bool,
@@ -42,7 +39,7 @@ pub struct Create {
 }
 
 request!(Create as flags => mirror::Create {
-    name, groups, replication_factor, tiered, no_acls, no_quotas, follow_truncation,
+    name, groups, replication_factor, tiered, no_quotas, follow_truncation,
     source: flags.source.request(),
 });
 

@@ -30,6 +30,12 @@ pub struct Alter {
     /// Replace all patterns that leave out topics; can be repeated. '' leaves out none.
     #[arg(long = "exclude", group = "change", value_name = "PATTERN")]
     excluded_topics: Vec<String>,
+    /// Copy the records without their ACLs from now on. The ACLs that are copied already stay.
+    #[arg(long, group = "change")]
+    no_acls: bool,
+    /// Copy the source's ACLs again.
+    #[arg(long, group = "change", conflicts_with = "no_acls")]
+    acls: bool,
     #[command(flatten)]
     target: Target,
 }
@@ -52,7 +58,7 @@ pub struct Delete {
     target: Target,
 }
 
-request!(Alter => mirror::Alter { link, source, source_config, throttle, topics, excluded_topics });
+request!(Alter => mirror::Alter { link, source, source_config, throttle, topics, excluded_topics, no_acls, acls });
 request!(Pause => mirror::Pause { link });
 request!(Delete => mirror::Delete { link });
 

@@ -28,6 +28,10 @@ pub struct Source {
     /// The way back: local topics that the source has mirrored and promoted become its mirrors, and keep their records.
     #[arg(long)]
     failback: bool,
+    /// Copy the records without their ACLs. Required if the source has an authorizer and this cluster has none, or if the link cannot
+    /// list the ACLs.
+    #[arg(long)]
+    no_acls: bool,
 }
 
-request!(Source => mirror::Source { addresses, config_file, topics, excluded_topics, throttle, failback });
+request!(Source => mirror::Source { addresses, config_file, topics, excluded_topics, throttle, failback, no_acls });

@@ -80,11 +80,12 @@ fn every_field_of_a_request_survives_its_command_line() {
             "group reset-offsets g --to-offsets t:0=5,1=6 --to-offsets u:0=7";
         mirror::check::Check:
             "mirror check --source kafka",
-            "mirror check --source SSL://a:1,b --source-config f --topic 'o.*' --exclude x --throttle 50MB --failback";
+            "mirror check --source SSL://a:1,b --source-config f --topic 'o.*' --exclude x --throttle 50MB --failback --no-acls";
         mirror::create::Create:
             "mirror create old --source kafka:9092",
-            "mirror create old --source a --group g --replication-factor 2 --tiered --no-acls --no-quotas --follow-truncation";
-        mirror::link::Alter: "mirror alter old --source a --source-config '' --throttle none --topic t --exclude ''";
+            "mirror create old --source a --no-acls --group g --replication-factor 2 --tiered --no-quotas --follow-truncation";
+        mirror::link::Alter:
+            "mirror alter old --source a --source-config '' --throttle none --topic t --exclude '' --no-acls", "mirror alter old --acls";
         mirror::link::Delete: "mirror delete old";
         mirror::link::Pause: "mirror pause old";
         mirror::promote::Failover: "mirror failover old", "mirror failover old --topic t --topic u";

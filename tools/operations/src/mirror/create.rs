@@ -22,7 +22,6 @@ request! {
         groups: Vec<String> => "group",
         replication_factor: Option<i16> => "replication-factor",
         tiered: bool => "tiered",
-        no_acls: bool => "no-acls",
         no_quotas: bool => "no-quotas",
         follow_truncation: bool => "follow-truncation",
     }
@@ -48,7 +47,6 @@ impl Check {
             groups: Vec::new(),
             replication_factor: None,
             tiered: false,
-            no_acls: false,
             no_quotas: false,
             follow_truncation: false,
         }
@@ -65,7 +63,6 @@ impl Create {
             groups: self.groups.clone(),
             replication_factor: self.replication_factor,
             is_tiered: self.tiered,
-            skips_acls: self.no_acls,
             skips_quotas: self.no_quotas,
             follows_truncation: self.follow_truncation,
             ..self.source.link(&self.name)?

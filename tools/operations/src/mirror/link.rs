@@ -27,6 +27,8 @@ request! {
         throttle: Option<Parsed<u64>> => "throttle",
         topics: Vec<String> => "topic",
         excluded_topics: Vec<String> => "exclude",
+        no_acls: bool => "no-acls",
+        acls: bool => "acls",
     }
 }
 
@@ -76,6 +78,7 @@ impl Alter {
                 bytes_per_second: self.throttle.as_deref().copied(),
                 topics: replacement(&self.topics),
                 excluded_topics: replacement(&self.excluded_topics),
+                skips_acls: (self.no_acls || self.acls).then_some(self.no_acls),
             },
         };
         change(cluster, &request).await?;

@@ -16,6 +16,7 @@ request! {
         excluded_topics: Vec<String> => "exclude",
         throttle: Option<Parsed<u64>> => "throttle",
         failback: bool => "failback",
+        no_acls: bool => "no-acls",
     }
 }
 
@@ -34,6 +35,7 @@ impl Source {
             excluded_topics: self.excluded_topics.clone(),
             bytes_per_second: self.throttle.as_deref().copied().filter(|rate| *rate > 0),
             is_failback: self.failback,
+            skips_acls: self.no_acls,
             ..MirrorLink::default()
         })
     }
@@ -91,6 +93,7 @@ mod tests {
             excluded_topics: Vec::new(),
             throttle: Parsed::by(parse_throttle)(throttle).ok(),
             failback: false,
+            no_acls: false,
         };
         source.link("old")
     }

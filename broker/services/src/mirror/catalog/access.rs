@@ -10,15 +10,15 @@ use metadata::acl::{AclBinding, Host};
 use metadata::controller::{ADOPTS_SETTINGS, ApiError, MirrorChange, mirror_notes, mirror_topics};
 use metadata::image::ClusterImage;
 use mirror::access::{Acl, AclScope, AclVerdict, QUOTA_NOTES};
-use mirror::{Omission, Problem, ProblemKind, listed};
+use mirror::{Omission, Problem, listed};
 use node::Node;
 use shard::Router;
-use types::{AclOperation, ErrorCode, LeanCollect, PatternType, PermissionType, ResourceType};
+use types::{AclOperation, LeanCollect, PatternType, PermissionType, ResourceType};
 
 use super::rejection::rejected;
 use super::source_topics::selection;
 use super::{AccessOutcome, SourceTopics, quotas};
-use crate::mirror::{groups, local};
+use crate::mirror::{groups, local, source_acls};
 
 /// The ACLs that a link copies.
 pub(super) struct SourceAcls {
@@ -27,19 +27,18 @@ pub(super) struct SourceAcls {
     pub beyond_selection: Vec<AclBinding>,
 }
 
-/// Whether the link may create mirrors, and its topics decide which ACLs it copies.
-pub fn needs_upcoming_topics(node: &Node, link: &MirrorLink) -> bool {
-    !link.topics.is_empty() && !link.skips_acls && !link.is_closed && node.config.authorization.is_some()
+/// Whether the link may create mirrors, and must copy their ACLs first.
+pub fn needs_upcoming_topics(link: &MirrorLink) -> bool {
+    !link.skips_acls && !link.is_closed
 }
 
 /// The selected topics that have no mirror yet, if the link [needs them](needs_upcoming_topics).
 pub async fn upcoming_topics(
     main: &Rc<Router>,
-    node: &Node,
     link: &MirrorLink,
     topics: &SourceTopics,
 ) -> BTreeSet<String> {
-    if !needs_upcoming_topics(node, link) {
+    if !needs_upcoming_topics(link) {
         return BTreeSet::new();
     }
     let names = topics.all().iter().map(|topic| topic.name.clone());
@@ -84,8 +83,8 @@ pub async fn sync_access(
     outcome
 }
 
-/// Copies the ACLs before the [`upcoming_topics`] get their mirrors. After an error they must get none: a wider ALLOW would open them
-/// until their DENY arrives.
+/// Copies the ACLs before the [`upcoming_topics`] get their mirrors. After an error they must get none: a wider ALLOW, or
+/// `allow.everyone.if.no.acl.found`, would open them until their own ACLs arrive.
 pub async fn protect_upcoming(
     main: &Rc<Router>,
     node: &Node,
@@ -99,7 +98,7 @@ pub async fn protect_upcoming(
     let (selection, mut outcome) = (selection(link)?, AccessOutcome::default());
     let scope = scope(&image, link, &selection, upcoming);
     copy_acls(main, node, source, &scope, &mut outcome).await;
-    outcome.obstacle_to_mirrors().map_or(Ok(()), Err)
+    outcome.problems.pop().map_or(Ok(()), |found| Err(found.problem))
 }
 
 fn scope<'a>(
@@ -109,11 +108,15 @@ fn scope<'a>(
     upcoming: BTreeSet<String>,
 ) -> AclScope<'a> {
     let topics = mirror_topics(image, &link.name).map(|(topic, _)| topic.name.to_string());
+    let (taken, mut free): (BTreeSet<String>, BTreeSet<String>) = upcoming
+        .into_iter()
+        .partition(|name| image.topic_by_name(name).is_some());
+    free.extend(topics);
     AclScope {
         link,
         selection,
-        topics: topics.lean_collect(),
-        upcoming,
+        topics: free,
+        upcoming: taken,
     }
 }
 
@@ -138,7 +141,8 @@ async fn copy_acls(
 async fn adopt(main: &Rc<Router>, image: &ClusterImage, scope: &AclScope<'_>) -> Result<(), ApiError> {
     let link = scope.link;
     // The link's topics decide about prefixed ACLs, so they come first.
-    if scope.topics.is_empty() || mirror_notes(image, &link.name, ADOPTS_SETTINGS).next().is_none() {
+    let has_mirrors = mirror_topics(image, &link.name).next().is_some();
+    if !has_mirrors || mirror_notes(image, &link.name, ADOPTS_SETTINGS).next().is_none() {
         return Ok(());
     }
     let others = image
@@ -182,22 +186,11 @@ pub(super) async fn read_acls(
     scope: &AclScope<'_>,
     outcome: &mut AccessOutcome,
 ) -> Option<SourceAcls> {
-    if scope.link.skips_acls {
-        return None;
-    }
-    let resources = match source.portable_acls().await {
-        Ok(resources) => resources,
-        Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => return None,
-        Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
-            outcome.fail(Problem::new(
-                ProblemKind::Denied,
-                "The link may not list the source's ACLs.",
-                "On the source, allow the link's principal DESCRIBE on the cluster. A link with --no-acls does not need that.",
-            ));
-            return None;
-        }
-        Err(error) => {
-            outcome.fail_to_list("ACLs", &error);
+    let resources = match Box::pin(source_acls::list(node, scope.link, source)).await {
+        Ok(resources) => resources?,
+        Err(problem) => {
+            outcome.has_lost_source = true;
+            outcome.fail(problem);
             return None;
         }
     };
@@ -213,16 +206,7 @@ pub(super) async fn read_acls(
             permission_type: acl.permission_type,
         }));
     }
-    let acls = select(bindings, scope, &mut outcome.omissions);
-    if node.config.authorization.is_some() {
-        return Some(acls);
-    }
-    outcome.omissions.push(Omission::of_link(
-        "ACLs",
-        "The source has an authorizer and this cluster has none, so every client may read all mirrors. Set authorizer.class.name on \
-         all brokers. The link then copies the ACLs.",
-    ));
-    None
+    Some(select(bindings, scope, &mut outcome.omissions))
 }
 
 fn select(mut bindings: Vec<AclBinding>, scope: &AclScope<'_>, omissions: &mut Vec<Omission>) -> SourceAcls {

@@ -11,7 +11,7 @@ use futures_util::future::{join, join4, join5};
 use metadata::image::ClusterImage;
 use mirror::access::AclScope;
 use mirror::topics::SCHEMAS;
-use mirror::{CheckReport, Omission, Problem, ProblemKind, listed};
+use mirror::{CheckReport, Omission, Problem, ProblemKind, TopicProblem, listed};
 use node::Node;
 use reactor::Instant;
 use shard::Router;
@@ -102,7 +102,7 @@ pub async fn check(
     for (name, problem) in reading.problems {
         outcome.report(Some(name.as_str()), problem);
     }
-    report.problems = outcome.problems();
+    report.problems.extend(outcome.problems());
     report.omissions.extend(outcome.omissions());
     report.measured_bytes_per_second = reading.bytes_per_second;
 
@@ -178,18 +178,19 @@ async fn check_settings(
         omissions.push(Omission::of_topic(SCHEMAS, "the schemas", reason));
     }
     left.may_have_acls = !matches!(acls, Some(None)) || !of_acls.problems.is_empty();
-    // The records are copied without ACLs and quotas, so their problems do not fail the check.
-    for (what, outcome, is_late) in [
-        ("ACLs", of_acls, acls.is_none()),
-        ("quotas", of_quotas, wanted_quotas.is_none()),
-    ] {
-        let problems = outcome.problems.into_iter().map(|found| found.problem);
-        let problems = problems.chain(is_late.then(|| too_slow(what)));
-        omissions.extend(
-            problems.map(|problem| Omission::of_link(what, format!("{} {}", problem.cause, problem.remedy))),
-        );
-        omissions.extend(outcome.omissions);
+    if acls.is_none() {
+        of_acls.fail(too_slow("ACLs"));
     }
+    report.problems = of_acls.problems;
+    omissions.extend(of_acls.omissions);
+    // The records are copied without quotas, so their problems do not fail the check.
+    if wanted_quotas.is_none() {
+        of_quotas.fail(too_slow("quotas"));
+    }
+    for TopicProblem { problem, .. } in of_quotas.problems {
+        omissions.push(Omission::of_link("quotas", problem.to_string()));
+    }
+    omissions.extend(of_quotas.omissions);
     if let Some(acls) = acls.flatten() {
         report.acl_count = count(acls.bindings.len());
         if !acls.beyond_selection.is_empty() {

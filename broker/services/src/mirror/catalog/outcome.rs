@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::AskError;
-use mirror::{Omission, Problem, ProblemKind, TopicProblem, summarize_omissions, summarize_problems};
-use net::client::ClientError;
-use types::{ErrorCode, LeanCollect};
+use mirror::{Omission, Problem, TopicProblem, summarize_omissions, summarize_problems};
+use types::LeanCollect;
 
-use crate::mirror::source::problem_of;
+use crate::mirror::source::{lacks_api, problem_of};
 
 /// The result of [`super::sync_topics`].
 #[derive(Debug, Default)]
@@ -40,7 +39,7 @@ pub struct AccessOutcome {
     pub omissions: Vec<Omission>,
     /// The ACLs and quotas that can be copied are those of the source.
     pub is_complete: bool,
-    /// A request to the source has failed as a whole, so the caller connects anew.
+    /// The ACLs are unknown, or another request has failed as a whole. The caller connects anew, and a promotion waits.
     pub has_lost_source: bool,
 }
 
@@ -117,43 +116,14 @@ impl AccessOutcome {
         self.problems.push(TopicProblem { topic: None, problem });
     }
 
-    /// The problem for which new mirrors wait. A link that may not list ACLs copies its topics without them, and reports that.
-    pub(super) fn obstacle_to_mirrors(self) -> Option<Problem> {
-        let mut problems = self.problems.into_iter().map(|found| found.problem);
-        problems.find(|problem| problem.kind != ProblemKind::Denied)
-    }
-
-    /// Records why the source has not listed its ACLs or its quotas. The copies here stay as they are.
-    pub(super) fn fail_to_list(&mut self, what: &str, error: &AskError) {
-        let lacks_api = matches!(
-            error,
-            AskError::Connection(ClientError::NotServed { .. } | ClientError::NoCommonVersion { .. })
-        );
-        if lacks_api || error.code() == Some(ErrorCode::UnsupportedVersion) {
+    /// Records why the source has not listed its quotas. The copies here stay as they are.
+    pub(super) fn fail_to_list_quotas(&mut self, error: &AskError) {
+        if lacks_api(error) {
             let reason = "The source has no API that lists them. Set them here.";
-            self.omissions.push(Omission::of_link(what, reason));
+            self.omissions.push(Omission::of_link("quotas", reason));
         } else {
             self.has_lost_source |= error.code().is_none();
             self.fail(problem_of(error));
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Breaks in production: a mirror is readable without its DENY, or a link that may not list ACLs copies no topic.
-    #[test]
-    fn new_mirrors_wait_for_all_problems_of_acls_but_a_denial() {
-        let obstacle = |kind| {
-            let mut outcome = AccessOutcome::default();
-            outcome.fail(Problem::new(kind, "", ""));
-            outcome.obstacle_to_mirrors().map(|problem| problem.kind)
-        };
-        assert_eq!(obstacle(ProblemKind::Denied), None);
-        for kind in [ProblemKind::Unreachable, ProblemKind::Other] {
-            assert_eq!(obstacle(kind), Some(kind));
         }
     }
 }

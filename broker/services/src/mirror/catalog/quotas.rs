@@ -54,7 +54,7 @@ pub(super) async fn read(source: &Cluster, link: &MirrorLink, outcome: &mut Acce
             return None;
         }
         Err(error) => {
-            outcome.fail_to_list("quotas", &error);
+            outcome.fail_to_list_quotas(&error);
             return None;
         }
     };

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use client::{AskError, Cluster, GroupType};
 use config::MirrorLink;
-use futures_util::future::join4;
+use futures_util::future::join5;
 use metadata::controller::mirror_topics;
 use metadata::image::ClusterImage;
 use mirror::ConcernKind::{
@@ -23,6 +23,7 @@ use super::{ConfigRefresh, SourceTopics, leftovers};
 use crate::mirror::host::Host;
 use crate::mirror::link_task::source_ends::{self, Isolation};
 use crate::mirror::source::problem_of;
+use crate::mirror::source_acls;
 use crate::mirror::status::{self, RoundStart};
 
 /// Only this many groups are in memory with their offsets.
@@ -65,14 +66,21 @@ pub async fn rehearse(host: &Host, image: &ClusterImage, link: &MirrorLink, name
                 mirrors,
                 is_whole_link: names.is_empty(),
             };
-            let (records, topics, groups, clients) = join4(
+            let (records, topics, groups, acls, clients) = join5(
                 in_time(deadline, "offsets", scope.records()),
                 in_time(deadline, "configs", async { Ok(scope.catalog().await) }),
                 in_time(deadline, "groups", scope.groups()),
+                in_time(
+                    deadline,
+                    "ACLs",
+                    source_acls::list(&host.node, link, &scope.source),
+                ),
                 Box::pin(scope.clients(deadline)),
             )
             .await;
-            vec![records, topics, groups, Ok(clients)]
+            let mut parts = vec![records, topics, groups, Ok(clients)];
+            parts.extend(acls.err().map(Err));
+            parts
         }
         Err(problem) => vec![Err(problem)],
     };
@@ -86,7 +94,7 @@ pub async fn rehearse(host: &Host, image: &ClusterImage, link: &MirrorLink, name
             Err(problem) => report.blockers.push(Other.of(&link.name, problem.to_string())),
         }
     }
-    // Only the rounds find out what this cluster rejects. A promotion waits for the offsets of a group, but not for an ACL.
+    // Only the rounds find out what this cluster rejects. A promotion waits for the offsets of a group, but not for a rejected ACL.
     let problems = status::ask_controller(host, link, RoundStart::AsPlanned)
         .await
         .problems;

@@ -61,6 +61,7 @@ impl Link {
         let own = &self.settings;
         own.source == other.source
             && own.config_file == other.config_file
+            && own.skips_acls == other.skips_acls
             && own.is_paused == other.is_paused
             && own.follows_truncation == other.follows_truncation
     }

@@ -76,7 +76,7 @@ async fn topics_round(
 ) -> Result<TopicsOutcome, Problem> {
     let source = host.source(&view.link, kept.take()).await?;
     let mut topics = catalog::list_source_topics(&source, &view.link).await?;
-    let upcoming = catalog::upcoming_topics(&host.main, &host.node, &view.link, &topics).await;
+    let upcoming = catalog::upcoming_topics(&host.main, &view.link, &topics).await;
     if !upcoming.is_subset(&link_task.upcoming.borrow()) {
         let _turn = link_task.access_turn.reserve(1).await;
         let protecting =
@@ -127,9 +127,9 @@ async fn access_round(
     let _turn = link_task.access_turn.reserve(1).await;
     let mut upcoming = link_task.upcoming.borrow().clone();
     // `mirror create` makes the first mirrors itself, so no pass may bring an ALLOW without their DENYs.
-    if catalog::needs_upcoming_topics(&host.node, &view.link) {
+    if catalog::needs_upcoming_topics(&view.link) {
         let topics = catalog::list_source_topics(&source, &view.link).await?;
-        upcoming.extend(catalog::upcoming_topics(&host.main, &host.node, &view.link, &topics).await);
+        upcoming.extend(catalog::upcoming_topics(&host.main, &view.link, &topics).await);
     }
     let syncing = catalog::sync_access(&host.main, &host.node, &source, &view.link, upcoming);
     let outcome = Box::pin(syncing).await;

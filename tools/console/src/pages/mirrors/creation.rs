@@ -27,7 +27,7 @@ use crate::visit::Visit;
 /// The default of the commands. A check ends within it.
 const SOURCE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The fields of [`dialog`].
-const SETTINGS: [&str; 5] = ["source", "config", "topics", "exclude", "throttle"];
+const SETTINGS: [&str; 6] = ["source", "config", "topics", "exclude", "throttle", "no-acls"];
 
 /// The session's last check.
 #[derive(Default)]
@@ -50,6 +50,7 @@ pub fn dialog(visit: &Visit) -> Html {
         (form::field("Only these topics", form::text("topics", "", "all topics"), patterns))
         (form::field("Not these topics", form::text("exclude", "", ""), patterns))
         (form::field("Throttle", form::text("throttle", "", "none"), "Bytes per second on each broker, like 50MB."))
+        (form::checkbox("no-acls", false, "Copy the records without their ACLs"))
     };
     let action = Action::new("Check a source", Link::to("mirror-check"));
     action
@@ -80,6 +81,7 @@ fn command(fields: &Fields) -> Result<Check, Failure> {
         excluded_topics: patterns("exclude"),
         throttle: throttle.transpose()?,
         failback: false,
+        no_acls: fields.has("no-acls"),
     };
     Ok(Check { source })
 }
