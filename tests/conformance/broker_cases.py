@@ -257,6 +257,26 @@ def outdated_password(scene):
     logs(broker, "rejects the password")
 
 
+def protected_secret(scene):
+    """a broker with an identity closes the secret in ZooKeeper, a new and an existing one, unless zookeeper.set.acl is false"""
+    module = "org.apache.zookeeper.server.auth.DigestLoginModule required"
+    (scene.folder / "server.jaas").write_text(f'Server {{ {module} user_kafka="{PASSWORD}"; }};')
+    (scene.folder / "client.jaas").write_text(f'Client {{ {module} username="kafka" password="{PASSWORD}"; }};')
+    zookeeper = scene.store(OwnZooKeeper({
+        "java.security.auth.login.config": scene.folder / "server.jaas",
+        "zookeeper.authProvider.sasl": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider"}))
+    identity = {"ringlog.jaas.file": scene.folder / "client.jaas"}
+    known, anonymous = scene.broker(zookeeper.url, identity), scene.broker(zookeeper.url, {"node.id": "2"})
+    known.start()
+    exits_with(anonymous, "zookeeper.set.acl=false")
+    known.settings["zookeeper.set.acl"] = "false"
+    known.restart()
+    assert anonymous.start().stop() == 0
+    del known.settings["zookeeper.set.acl"]
+    known.restart()
+    exits_with(anonymous, "zookeeper.set.acl=false")
+
+
 def longer_session(scene):
     """a replacement broker waits for the session timeout that ZooKeeper has granted"""
     zookeeper = scene.store(OwnZooKeeper({}, ["minSessionTimeout=5000"]))
@@ -297,5 +317,6 @@ def slow_etcd(scene):
     survives_a_large_topic(scene, f"etcd://127.0.0.1:{scene.slow_link(scene.store(OwnEtcd()).ports[0], 625_000)}", 9000)
 
 
-CASES = [secured_zookeeper, etcd_certificates, longer_session, outdated_password, small_zookeeper, small_etcd, self_signed_etcd, learner_first]
+CASES = [secured_zookeeper, etcd_certificates, longer_session, outdated_password, protected_secret, small_zookeeper, small_etcd,
+         self_signed_etcd, learner_first]
 LONG_CASES = [idle_watch, slow_zookeeper, slow_etcd]

@@ -10,7 +10,7 @@ use metadata::store::kraft::QuorumConfig;
 #[cfg(feature = "etcd")]
 use metadata::store::kv::etcd::EtcdConfig;
 #[cfg(feature = "zookeeper")]
-use metadata::store::kv::zookeeper::ZooKeeperConfig;
+use metadata::store::kv::zookeeper::{SecretAccess, ZooKeeperConfig};
 use metadata::store::{ClusterSecret, StoreConfig, switch};
 #[cfg(any(feature = "etcd", feature = "zookeeper"))]
 use metadata::store::{kv::StoreCertificates, shared::SharedConfig};
@@ -117,7 +117,13 @@ pub fn configured(
                 tls: store_tls(security.tls.clone().map(StoreTlsFiles::ZooKeeper), certificates)?,
                 user: user.clone(),
                 sasl_user: sasl_user.map(|(name, password)| (name.clone(), password.reveal().to_owned())),
-                protects_znodes: security.sets_acl || user.is_some(),
+                protects_znodes: security.sets_acl == Some(true) || user.is_some(),
+                secret_access: match security.sets_acl {
+                    None if security.has_identity() || user.is_some() => SecretAccess::Closed,
+                    Some(true) => SecretAccess::Closed,
+                    Some(false) if security.has_identity() && user.is_none() => SecretAccess::Open,
+                    None | Some(false) => SecretAccess::Unchanged,
+                },
             };
             let prefix = format!("{chroot}/{}", shared.prefix.trim_start_matches('/'));
             let shared = SharedConfig { prefix, ..shared };

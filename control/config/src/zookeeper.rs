@@ -15,7 +15,8 @@ pub struct ZooKeeperSecurity {
     pub tls: Option<ZooKeeperTls>,
     /// Name and password for DIGEST-MD5.
     pub sasl_user: Option<(String, Secret)>,
-    pub sets_acl: bool,
+    /// `zookeeper.set.acl`. `None`: it is not set, so only the cluster's secret is protected.
+    pub sets_acl: Option<bool>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,6 +26,11 @@ pub struct ZooKeeperTls {
 }
 
 impl ZooKeeperSecurity {
+    /// Whether the broker has a SASL user or a certificate.
+    pub fn has_identity(&self) -> bool {
+        self.sasl_user.is_some() || self.tls.as_ref().is_some_and(|tls| tls.stores.keystore.is_some())
+    }
+
     pub(super) fn read(broker: &Reader<'_>) -> Result<ZooKeeperSecurity, ConfigError> {
         let stores = [StoreUrl::named(broker)].into_iter();
         let mut stores = stores.chain(crate::PlannedMove::of(broker).map(|planned| planned.to));
@@ -38,7 +44,7 @@ impl ZooKeeperSecurity {
         Ok(ZooKeeperSecurity {
             tls: broker.boolean(TLS).then(|| tls(broker)).transpose()?,
             sasl_user,
-            sets_acl: broker.boolean("zookeeper.set.acl"),
+            sets_acl: broker.is_set(SET_ACL).then_some(broker.boolean(SET_ACL)),
         })
     }
 }
@@ -142,6 +148,7 @@ fn file(
     }
 }
 
+const SET_ACL: &str = "zookeeper.set.acl";
 const TLS: &str = "zookeeper.ssl.client.enable";
 const KEYSTORE: &str = "zookeeper.ssl.keystore.location";
 

@@ -34,6 +34,9 @@ fn check_body(body: Bytes) {
     if let Ok(names) = protocol::children(body.clone()) {
         assert!(names.len() < body.len() / LENGTH_BYTES, "more names than lengths");
     }
+    if protocol::admits_anyone(body.clone()) == Ok(true) {
+        assert!(body.windows(5).any(|part| part == b"world"));
+    }
     if let Ok(path) = protocol::changed_path(body.clone()) {
         assert!(path.chars().count() < body.len());
     }

@@ -18,6 +18,7 @@ mod connection;
 pub mod digest_md5;
 mod multi;
 pub mod protocol;
+mod secret;
 mod session;
 mod watch;
 
@@ -35,6 +36,7 @@ use super::{
 };
 use config::Endpoint;
 use protocol::{ANY_VERSION, Code, Malformed, Request};
+pub use secret::SecretAccess;
 use session::{Client, Session};
 
 /// `jute.maxbuffer` limits a whole request to 1 MiB. ZooKeeper disconnects clients that send more, without an
@@ -61,6 +63,7 @@ pub struct ZooKeeperConfig {
     pub sasl_user: Option<(String, String)>,
     /// Only the identities of this client can access the znodes that it creates.
     pub protects_znodes: bool,
+    pub secret_access: SecretAccess,
 }
 
 /// Omits the passwords.
@@ -103,6 +106,10 @@ impl ZooKeeperStore {
         let call = async move {
             let client = session.client().await?;
             let found = read_after(&client, barrier, Request::get_data(&key)).await?;
+            // Each start reads the secret, so this also closes that of an earlier release.
+            if found.is_ok() && secret::is_secret(&key) {
+                secret::adjust(&client, &key).await?;
+            }
             key_value(key, found)
         };
         self.thread.call(call).await?

@@ -2,6 +2,7 @@
 
 use super::folder_of;
 use super::protocol::{self, ANY_VERSION, Acl, Code, CreateMode, Request};
+use super::secret::{SecretAccess, is_secret};
 use super::session::Client;
 use crate::store::kv::{Outcome, Rejection, Step, StoreError, Version};
 
@@ -13,10 +14,14 @@ pub(super) async fn run(client: &Client, steps: &[Step]) -> Result<Outcome, Stor
         return Ok(Outcome::LeaseLost);
     }
     let mut has_made_folders = false;
+    let mut closes_secret = client.secret_access == SecretAccess::Closed;
     loop {
         let operations: Vec<_> = steps
             .iter()
-            .flat_map(|step| operations(step, client.acl))
+            .flat_map(|step| match closes_secret && is_secret(step.key()) {
+                true => operations(step, Acl::Creator),
+                false => operations(step, client.acl),
+            })
             .collect();
         let error = match client.call(Request::multi(&operations)).await? {
             Ok(body) => protocol::multi_error(body)?,
@@ -28,6 +33,11 @@ pub(super) async fn run(client: &Client, steps: &[Step]) -> Result<Outcome, Stor
             Some(Code::NO_NODE) if !has_made_folders => {
                 make_folders(client, steps).await?;
                 has_made_folders = true;
+                continue;
+            }
+            // The servers know no identity of this broker. The next read of the secret warns of that.
+            Some(Code::INVALID_ACL) if closes_secret => {
+                closes_secret = false;
                 continue;
             }
             Some(Code::NO_NODE | Code::BAD_VERSION | Code::NODE_EXISTS | Code::NOT_EMPTY) => Outcome::Refused,

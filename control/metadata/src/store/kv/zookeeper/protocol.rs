@@ -30,15 +30,10 @@ pub(super) enum CreateMode {
 
 impl Request {
     pub(super) fn create(path: &str, data: &[u8], acl: Acl, mode: CreateMode) -> Request {
-        const ALL_PERMISSIONS: i32 = 31;
-        let (scheme, id) = match acl {
-            Acl::Anyone => ("world", "anyone"),
-            Acl::Creator => ("auth", ""),
-        };
-        let acls = Request::new(1).buffer(path).buffer(data).int(1);
-        acls.int(ALL_PERMISSIONS)
-            .buffer(scheme)
-            .buffer(id)
+        Request::new(1)
+            .buffer(path)
+            .buffer(data)
+            .acl(acl)
             .int(mode as i32)
     }
 
@@ -56,6 +51,14 @@ impl Request {
 
     pub(super) fn set_data(path: &str, data: &[u8], version: i32) -> Request {
         Request::new(5).buffer(path).buffer(data).int(version)
+    }
+
+    pub(super) fn get_acl(path: &str) -> Request {
+        Request::new(GET_ACL).buffer(path)
+    }
+
+    pub(super) fn set_acl(path: &str, acl: Acl) -> Request {
+        Request::new(SET_ACL).buffer(path).acl(acl).int(ANY_VERSION)
     }
 
     pub(super) fn get_children(path: &str) -> Request {
@@ -133,6 +136,15 @@ impl Request {
     fn int(mut self, value: i32) -> Request {
         self.body.put_i32(value);
         self
+    }
+
+    fn acl(self, acl: Acl) -> Request {
+        const ALL_PERMISSIONS: i32 = 31;
+        let (scheme, id) = match acl {
+            Acl::Anyone => (WORLD, "anyone"),
+            Acl::Creator => ("auth", ""),
+        };
+        self.int(1).int(ALL_PERMISSIONS).buffer(scheme).buffer(id)
     }
 
     fn flag(mut self, value: bool) -> Request {
@@ -232,6 +244,17 @@ pub fn children(mut body: Bytes) -> Result<Vec<String>, Malformed> {
     Ok(names)
 }
 
+/// Whether the reply to `getACL` has an entry for everybody.
+pub fn admits_anyone(mut body: Bytes) -> Result<bool, Malformed> {
+    for _ in 0..body.try_get_i32()? {
+        let (_permissions, scheme, _id) = (body.try_get_i32()?, string(&mut body)?, buffer(&mut body)?);
+        if scheme == WORLD {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 /// Why a multi has failed, if it has. All its results are errors then, with the code 0 before the operation that failed.
 pub fn multi_error(mut body: Bytes) -> Result<Option<Code>, Malformed> {
     let mut has_failed = false;
@@ -307,7 +330,10 @@ impl fmt::Display for Code {
         f.write_str(match *self {
             Code::BAD_ARGUMENTS => "ZooKeeper rejects a path: check ringlog.store and ringlog.store.prefix",
             Code::NO_NODE => "a znode is missing",
-            Code::NO_AUTH => "the ACL of a znode does not permit this broker's access",
+            Code::NO_AUTH => {
+                "the ACL of a znode does not permit this broker's access: give all brokers one identity in ZooKeeper, or restart \
+                 the others with zookeeper.set.acl=false"
+            }
             Code::SESSION_EXPIRED => "the session has expired",
             Code::INVALID_ACL => "ZooKeeper cannot protect new znodes, because this broker has not authenticated",
             Code::AUTH_FAILED => "authentication failed: ZooKeeper rejects the user or the password",
@@ -321,6 +347,10 @@ impl fmt::Display for Code {
     }
 }
 
+const GET_ACL: i32 = 6;
+const SET_ACL: i32 = 7;
+/// The scheme of ACL entries for everybody.
+const WORLD: &str = "world";
 pub(super) const ANY_VERSION: i32 = -1;
 pub(super) const NOTIFICATION_XID: i32 = -1;
 const PING: i32 = 11;

@@ -9,9 +9,9 @@ use config::Endpoint;
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::ZooKeeperConfig;
 use super::connection::{Call, Connection, Ended, PENDING_MAX, session_timeout};
 use super::protocol::{Acl, Code, Request, SessionTicket};
+use super::{SecretAccess, ZooKeeperConfig};
 use crate::store::kv::transport::{RELOAD_INTERVAL, StoreCertificates};
 use crate::store::kv::{CALL_MAX, KeepAlive, Lease, LeaseId, StoreError};
 
@@ -46,6 +46,7 @@ enum Phase {
 pub(super) struct Client {
     pub(super) lease: Lease,
     pub(super) acl: Acl,
+    pub(super) secret_access: SecretAccess,
     calls: mpsc::Sender<Call>,
 }
 
@@ -204,6 +205,7 @@ impl Session {
             } else {
                 Acl::Anyone
             },
+            secret_access: self.config.secret_access,
             calls,
         };
         self.state
