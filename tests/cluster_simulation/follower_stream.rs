@@ -1,6 +1,5 @@
 //! A leader keeps the rules of a stream in states that real followers seldom reach (ADR 21). A client sends the follower's fetches.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use kafka_protocol::protocol::StrBytes;
@@ -16,6 +15,8 @@ use types::{ErrorCode, PartitionId, TopicIdPartition};
 
 use crate::access::{Leaders, TOPIC};
 use crate::cluster::Cluster;
+use crate::late_fetch::FETCH_VERSION;
+use crate::member::MemberAccess;
 use crate::plan::Plan;
 use crate::producer::{Acks, Producer};
 use crate::scenario::Scenario;
@@ -50,6 +51,14 @@ impl Scenario for FollowerStream {
             }
             let leaders = access.leaders(&Leaders::default()).await.expect("the topic");
             let (_, epoch) = leaders.of(0).expect("a leader");
+            // Breaks in production: a client confirms records in the name of a follower that lacks them.
+            let posing = leaders.fetch(0, epoch, RECORDS).with_replica_id(2.into());
+            let client = access.client(0).await.expect("the leader");
+            let refused = client.call_at(FETCH_VERSION, &posing).await.expect("an answer");
+            assert_eq!(
+                refused.responses[0].partitions[0].error_code,
+                ErrorCode::TopicAuthorizationFailed.code()
+            );
             ReplicaFetchPartition {
                 partition: TopicIdPartition::new(leaders.topic_id, PartitionId(0)),
                 leader_epoch: epoch,
@@ -59,7 +68,7 @@ impl Scenario for FollowerStream {
                 max_bytes: RESPONSE_BYTES_MAX,
             }
         })?;
-        let leader = cluster.addresses()[0];
+        let leader = MemberAccess::to(cluster, 0);
         let clients = [
             cluster.start_client("diverged", a_diverged_log_gets_no_watermark(leader, end)),
             cluster.start_client("reporting", reports_do_not_postpone_the_response(leader)),
@@ -74,7 +83,7 @@ impl Scenario for FollowerStream {
 }
 
 /// Breaks in production: a follower takes its diverged records for committed ones, and its consumers read them.
-async fn a_diverged_log_gets_no_watermark(leader: SocketAddr, end: ReplicaFetchPartition) {
+async fn a_diverged_log_gets_no_watermark(leader: MemberAccess, end: ReplicaFetchPartition) {
     for (fetch_offset, expected) in [(RECORDS, Some(RECORDS)), (RECORDS + 1, None)] {
         let mut follower = Follower::connect(leader, "diverged").await;
         // With a closed window, the leader sends only watermarks, and so does not send the diverging epoch.
@@ -94,7 +103,7 @@ async fn a_diverged_log_gets_no_watermark(leader: SocketAddr, end: ReplicaFetchP
 }
 
 /// Breaks in production: each report restarts the leader's wait, and the follower takes the silence for a broken link.
-async fn reports_do_not_postpone_the_response(leader: SocketAddr) {
+async fn reports_do_not_postpone_the_response(leader: MemberAccess) {
     let mut follower = Follower::connect(leader, "reporting").await;
     for _ in 0..4 {
         follower.send(WAIT, &[]).await;
@@ -106,7 +115,7 @@ async fn reports_do_not_postpone_the_response(leader: SocketAddr) {
 }
 
 /// Breaks in production: a follower that fetches and never reads fills the leader's memory, or keeps its connection for ever.
-async fn unread_responses_are_bounded(leader: SocketAddr, end: ReplicaFetchPartition) {
+async fn unread_responses_are_bounded(leader: MemberAccess, end: ReplicaFetchPartition) {
     let mut follower = Follower::connect(leader, "deaf").await;
     let start = ReplicaFetchPartition {
         fetch_offset: 0,
@@ -137,8 +146,8 @@ struct Follower {
 }
 
 impl Follower {
-    async fn connect(leader: SocketAddr, name: &str) -> Follower {
-        let transport = Transport::connect(leader).await.expect("the leader listens");
+    async fn connect(leader: MemberAccess, name: &str) -> Follower {
+        let transport = leader.connect().await;
         let mut follower = Follower {
             frames: FrameReceiver::new(transport.clone(), RESPONSE_BYTES_MAX as usize),
             transport,

@@ -4,10 +4,12 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use net::client::{Client, ClientOptions};
 use reactor::sim::seeds::Violation;
 
 use crate::access::{Access, Leaders, pause};
 use crate::cluster::{Cluster, Ways};
+use crate::member::MemberAccess;
 use crate::plan::Plan;
 use crate::producer::{Acks, Producer};
 use crate::reader::Reader;
@@ -21,7 +23,7 @@ const PRODUCER_PAUSE: Duration = Duration::from_secs(1);
 /// Enough for a few requests. Three of them are shorter than a session, so the isolated leader goes on.
 const MOMENT: Duration = Duration::from_millis(100);
 /// The last version that names the follower in the field `replica_id`.
-const FETCH_VERSION: i16 = 14;
+pub const FETCH_VERSION: i16 = 14;
 
 /// A leader is isolated with a record that only it has. Fetches of the epoch before arrive, and say that both followers have the record.
 /// Then the leader dies. A client sends these fetches, in place of a network that has delayed them for two elections.
@@ -61,7 +63,12 @@ impl Scenario for LateFetch {
         assert_eq!(acknowledged_end(cluster), before + 1, "the second record waits");
 
         let followers = (0..cluster.brokers.len()).filter(|broker| *broker != leader);
-        let fetches = fetch_late(access, (leader, epoch), followers.collect(), before + 2);
+        let fetches = fetch_late(
+            access,
+            (MemberAccess::to(cluster, leader), epoch),
+            followers.collect(),
+            before + 2,
+        );
         let fetching = cluster.start_client("late", fetches);
         steps::wait_for(cluster, fetching, "the late fetches are answered")?;
         steps::step(cluster, MOMENT)?;
@@ -97,14 +104,21 @@ fn kill_leader(cluster: &mut Cluster) -> Result<(), Violation> {
 }
 
 /// Sends a fetch from `offset` for each follower, with the epoch before the leader's.
-async fn fetch_late(access: Rc<Access>, (leader, epoch): (usize, i32), followers: Vec<usize>, offset: i64) {
+async fn fetch_late(
+    access: Rc<Access>,
+    (leader, epoch): (MemberAccess, i32),
+    followers: Vec<usize>,
+    offset: i64,
+) {
     let leaders = loop {
         match access.leaders(&Leaders::default()).await {
             Some(leaders) => break leaders,
             None => pause().await,
         }
     };
-    let client = access.client(leader).await.expect("clients reach the leader");
+    let connecting = async { Ok(leader.connect().await) };
+    let client = Client::begin(ClientOptions::default(), connecting).await;
+    let client = client.expect("clients reach the leader");
     for follower in followers {
         let request = leaders
             .fetch(0, epoch - 1, offset)

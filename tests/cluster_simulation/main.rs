@@ -33,6 +33,7 @@ mod liveness;
 mod log_mover;
 mod logs;
 mod lone_coordinator;
+mod member;
 mod metadata;
 mod mirror;
 mod model;

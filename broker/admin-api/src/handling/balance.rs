@@ -1,5 +1,6 @@
 //! Authorizes the requests of the balancer's admin API, passes them to the service, and reports decommissions to the audit trail.
 
+use api::handling::brokers::require_broker;
 use audit::Change;
 use balancer::{BalanceRequest, BalanceResponse, Selection, Status};
 use bytes::Bytes;
@@ -48,6 +49,8 @@ async fn respond(
     let balancer = shard.node.extensions.get::<BalanceHandle>();
     // The broker that the client has asked audits the request and hides topics, because only it knows the user.
     if call.is_forwarded {
+        require_broker(shard, context)
+            .map_err(|code| Refusal::new(code, "Only a broker may forward a request."))?;
         return balancer.ask(call).await;
     }
     let change = change_of(&call.request);

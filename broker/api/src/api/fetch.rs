@@ -22,6 +22,7 @@ use shard::replication::{self, FollowerCall};
 use types::{AclOperation, BrokerId, ErrorCode, ResourceType};
 
 use super::Api;
+use crate::handling::brokers::require_broker;
 use crate::handling::locate;
 use crate::handling::read_partitions::{self, TOPIC_ID_SINCE, locate_topic};
 use crate::request::{Call, Outcome, bytes_at_once};
@@ -44,7 +45,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             FetchRequest::parse_counting(version, &body.freeze(), count_max)
         })?;
     if request.replica_id >= 0 {
-        if let Err(code) = call.context.require_on_cluster(AclOperation::ClusterAction) {
+        if let Err(code) = require_broker(&shard, &call.context) {
             tracing::debug!(replica = request.replica_id, ?code, "an unauthorized follower");
             let response = refuse_all(&request, ErrorCode::TopicAuthorizationFailed);
             return Ok(Reply::Frame(response.into_pieces(version, correlation_id)));

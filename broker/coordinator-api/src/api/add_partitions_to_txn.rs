@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use api::Api;
+use api::handling::brokers::require_broker;
 use api::handling::locate;
 use api::handling::reply::topic_name;
 use api::request::{Call, Outcome};
@@ -57,7 +58,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         let topics = results(codes, &call);
         return call.reply(&AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(topics));
     }
-    if let Err(code) = call.context.require_on_cluster(AclOperation::ClusterAction) {
+    if let Err(code) = require_broker(&shard, &call.context) {
         return call.reply(&AddPartitionsToTxnResponse::default().with_error_code(code.code()));
     }
     let mut transactions = Vec::with_capacity(request.transactions.len());

@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use api::Api;
+use api::handling::brokers::require_broker;
 use api::request::{Call, Outcome};
 use coordinator::share::{Progress, Request, ShareKey, StateWrite};
 use kafka_protocol::messages::{
@@ -50,7 +51,7 @@ pub static SUMMARY: Api = Api::new(87, "ReadShareGroupStateSummary", (0, 1), |sh
 
 /// Asks the coordinator on this broker: the sender looked for it here.
 async fn ask(shard: &Rc<Shard>, call: &Call, request: Request) -> Result<Option<Progress>, ErrorCode> {
-    call.context.authorize_for_cluster()?;
+    require_broker(shard, &call.context)?;
     let key = request.key().clone();
     if key.partition < 0 {
         return Err(ErrorCode::InvalidRequest);
