@@ -119,6 +119,7 @@ impl Serve {
                 false => tracing::warn!("{warning}"),
             }
         }
+        config.check_protection()?;
         // The only line on standard output. Scripts wait for it.
         let out = Console::start("ready", Stream(std::io::stdout()), |_| {}).map_err(CommandError::Log)?;
         let version: &str = commit::version!();

@@ -116,6 +116,10 @@ impl Transport {
         self.socket().peer_addr()
     }
 
+    pub fn local_addr(&self) -> io::Result<SocketAddr> {
+        self.socket().local_addr()
+    }
+
     /// The deadline of a wait for the peer that began at `since`. Ask again when it has passed, because it moves while bytes do.
     ///
     /// **A timeout counts silence.** On a slow link, a frame may take any time. Its retry would be as slow, and would fail again.

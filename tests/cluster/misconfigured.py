@@ -18,7 +18,7 @@ def differences(node):
 
 def run(t):
     common = {"min.insync.replicas": "2", "allow.everyone.if.no.acl.found": "true", "delegation.token.secret.key": KEYS[0],
-              "ringlog.cluster.secret": "known only to these three brokers"}
+              "ringlog.cluster.secret": "known only to these three brokers", "ringlog.authorizer.required": "false"}
     cluster = Cluster("quorum", name="misconfigured", settings={**STEADY, **common, "log.retention.hours": "1"})
     t.keep(*cluster.nodes)
     first, odd = cluster[1], cluster[3]
@@ -58,5 +58,13 @@ def run(t):
             for words in [["config", "diff"], ["cluster", "log"]]:
                 code, out, err = command([RINGLOG, *words, "--bootstrap", odd.bootstrap], check=False)
                 assert code == 1 and not out and "CLUSTER_AUTHORIZATION_FAILED" in err, (words, code, out, err)
+
+        with t.case("quorum: a broker without an authorizer does not start while the others enforce ACLs, unless a property says so"):
+            cluster[2].settings["authorizer.class.name"] = AUTHORIZER
+            cluster[2].restart()
+            first.stop()
+            code, _, said = command([*first.ringlog_command(), "--set", "ringlog.authorizer.required=true"], check=False)
+            assert code == 1 and "[2, 3] enforce ACLs" in said and AUTHORIZER in said, said
+            first.start()
     finally:
         cluster.remove()

@@ -22,6 +22,8 @@ use crate::plan::{Plan, StoreKind};
 
 pub const PORT: u16 = 9092;
 pub const CONTROL_PORT: u16 = 9093;
+/// The machines are not on loopback, and a configured secret would cost each run its key stretching.
+pub const OPEN_QUORUM: &str = "ringlog.cluster.secret.required=false";
 /// Most shards of a broker that restarts with another number of them.
 const SHARDS_MAX: u64 = 3;
 /// A broker has the first [`Plan::log_dirs`] of these.
@@ -319,12 +321,14 @@ impl Cluster {
         let others = self.plan.properties.iter().map(|pair| (*pair).to_owned());
         let idle = self.plan.moves_logs.then(|| "ringlog.log.idle.ms=1".to_owned());
         let rack = self.rack(index).map(|rack| format!("broker.rack=rack-{rack}"));
-        let own = self.properties.get(&index).into_iter().flatten().cloned();
+        let own = Vec::from_iter(self.properties.get(&index).into_iter().flatten().cloned());
+        let has_secret = own.iter().any(|pair| pair.starts_with("ringlog.cluster.secret="));
         for pair in pairs
             .into_iter()
             .chain(store)
             .chain(rack)
             .chain(idle)
+            .chain((!has_secret).then(|| OPEN_QUORUM.to_owned()))
             .chain(others)
             .chain(own)
         {

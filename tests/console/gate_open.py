@@ -8,7 +8,8 @@ from web import FarBroker, Web
 
 def run(t):
     broker = t.broker({"ringlog.console.hosts": "console.example", "sasl.enabled.mechanisms": "PLAIN",
-                       "listener.name.sasl_plaintext.plain.sasl.jaas.config": f'{MODULES}.plain.PlainLoginModule required user_bob="bob";'})
+                       "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,LATER:SASL_PLAINTEXT",
+                       "listener.name.later.plain.sasl.jaas.config": f'{MODULES}.plain.PlainLoginModule required user_bob="bob";'})
     web, shell = Web(broker), Shell(broker.bootstrap)
     shell.text("topic create orders")
 
@@ -32,7 +33,7 @@ def run(t):
         web.sending(X_Forwarded_For="192.0.2.7").get("topics").says(403, "ringlog.console.remote.open")
 
     with t.case("a listener with logins that is added later closes the console and its streams"), web.tail("orders") as await_end:
-        shell.text("config set --broker 1", f"listeners=PLAINTEXT://{broker.bootstrap},SASL_PLAINTEXT://127.0.0.1:{free_port()}")
+        shell.text("config set --broker 1", f"listeners=PLAINTEXT://{broker.bootstrap},LATER://127.0.0.1:{free_port()}")
         wait_until(lambda: web.get("topics").status == 401, "the console to ask for a login")
         await_end()
         web.basic("bob").get("topics").says(200, "orders")

@@ -43,6 +43,8 @@ class Node(Broker):
         self.cluster, self.id = cluster, number
         self.host = cluster.network.address(number) if cluster.network else "127.0.0.1"
         self.is_paused = False
+        if cluster.network and cluster.kind == "quorum":
+            self.settings.setdefault("ringlog.cluster.secret", "known only to the brokers of this test")
 
     @property
     def inside(self):

@@ -61,6 +61,7 @@ def of_three(node):
     return COMMON | {
         "KAFKA_NODE_ID": str(node),
         "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@kafka-1:9093,2@kafka-2:9093,3@kafka-3:9093",
+        "KAFKA_RINGLOG_CLUSTER_SECRET": "known only to the containers of this test",
         "KAFKA_LISTENERS": "PLAINTEXT://:19092,CONTROLLER://:9093,PLAINTEXT_HOST://:9092",
         "KAFKA_ADVERTISED_LISTENERS": f"PLAINTEXT://kafka-{node}:19092,PLAINTEXT_HOST://localhost:{node + 1}9092",
     }
@@ -105,7 +106,7 @@ def run(t, image):
         assert one.start().process.wait(STOP_SECONDS) == 1 and "KAFKA_NUM_PARTITIONS: Invalid value many" in one.said(), one.said()
 
     names = [f"kafka-{node}" for node in [1, 2, 3, 4]]
-    with t.case("Kafka's example for three nodes is one cluster, which a fourth joins by its id"), Containers(image(), names) as [*nodes, late]:
+    with t.case("with a secret, Kafka's example for three nodes is one cluster, and a fourth joins"), Containers(image(), names) as [*nodes, late]:
         nodes[0].seccomp, nodes[1].seccomp = PROFILE, unit_profile()  # both with io_uring and the watchdog
         for node, container in enumerate(nodes, 1):
             container.env = of_three(node) | LONG_TIMEOUTS

@@ -20,7 +20,7 @@ OPEN = "--bootstrap broker-{}:9092"
 ADMIN = "--bootstrap broker-{}:9093 --command-config admin.properties"
 SHOP = "--bootstrap broker-1:9093 --command-config shop.properties"
 # The stores of an open cluster, as in docs/operate/cluster.md.
-QUORUM = "ringlog.store=quorum://1@broker-1:9192,2@broker-2:9192,3@broker-3:9192"
+QUORUM = "ringlog.store=quorum://1@broker-1:9192,2@broker-2:9192,3@broker-3:9192\nringlog.cluster.secret.required=false"
 ETCD = "ringlog.store=etcd://broker-1:2379"
 
 

@@ -320,7 +320,7 @@ def secured(t, store):
     with t.case("ACLs are left out only on request: without an authorizer, and if all backups are damaged"):
         assert elsewhere.stop() == 0
         elsewhere.settings |= place.settings
-        del elsewhere.settings["authorizer.class.name"]
+        del elsewhere.settings["authorizer.class.name"], elsewhere.settings["super.users"]
         tools = login(elsewhere.start(), "admin")
         assert "no authorizer" in tools.refusal() and "no authorizer" in tools.refusal(topic="newest")
         tools.restore("--without-acls", "--dry-run", topic="guarded")

@@ -158,7 +158,7 @@ async fn find_voters(
     let protection = Protection {
         connector: connector.clone(),
         tls: config.control_tls.clone(),
-        hosts: config.control_hosts(),
+        admission: config.control_admission(),
         certificates: Arc::default(),
     };
     let cluster_id = locked.cluster_id().or(config.first_cluster_id.as_deref());

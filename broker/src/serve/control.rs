@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 use config::{BrokerConfig, Endpoint, StoreUrl};
 use membership::control_channel::{self, Protection};
 use membership::quorum_wire::{Meeting, QuorumApis};
+use metadata::acl::EnforcementWatch;
 use metadata::controller::first_producer_ids;
 use metadata::service::{self, OpenNetwork, ServiceConfig, Started};
 use metadata::store::{ClusterSecret, Member};
@@ -50,7 +51,7 @@ pub(super) async fn start(
     let protection = Protection {
         connector: resources.control_connector.clone(),
         tls: config.control_tls.clone(),
-        hosts: config.control_hosts(),
+        admission: config.control_admission(),
         certificates: process.certificates.clone(),
     };
     let network = control_network(config, protection, stores.meeting);
@@ -74,15 +75,24 @@ pub(super) async fn start(
     };
     let incarnation_id = control.member.incarnation_id;
     let services = Arc::new(OnceLock::new());
-    let publisher = ShardPublisher::new(mesh.control, services.clone());
+    let (stop, missing_authorizer) = reactor::oneshot();
+    let watch = EnforcementWatch::of(config);
+    let enforcement = watch.clone().map(|watch| (watch, stop));
+    process.missing_authorizer = enforcement.is_some().then_some(missing_authorizer);
+    let publisher = ShardPublisher::new(mesh.control, services.clone(), enforcement);
     let starting = service::start(control, Box::new(publisher));
     let Some(started) = process.unless_stopped(starting).await else {
         // The partitions are unchanged: the next start finds them as they were.
         locked.check_no_reuse()?;
         return Ok(None);
     };
+    let started = started?;
+    // The first image is checked here, so that no client is served before the verdict.
+    if let Some(mut watch) = watch {
+        watch.check(&started.image)?;
+    }
     Ok(Some(Control {
-        started: started?,
+        started,
         incarnation_id,
         is_cluster,
         main: mesh.main,

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use membership::store::StoreConfigError;
+use metadata::acl::MissingAuthorizer;
 use metadata::service::{self, CallError, ServiceFault};
 use net::tls::ClientTlsError;
 use node::log_dirs;
@@ -30,6 +31,8 @@ pub enum ServeError {
         mark.display()
     )]
     SupersededDirectory { mark: PathBuf },
+    #[error("{0}")]
+    Authorizer(#[from] MissingAuthorizer),
     #[error("{0}")]
     Listen(#[from] ListenError),
     #[error("{0}")]

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use config::BrokerConfig;
 use futures_util::future::{Either, LocalBoxFuture, select};
+use metadata::acl::MissingAuthorizer;
 use metadata::service::{ControlMetrics, Session};
-use reactor::{BackendChoice, Instant, Signal};
+use reactor::{BackendChoice, Instant, Signal, oneshot};
 use security::tls::Certificates;
 
 use super::service_manager::ServiceManager;
@@ -24,6 +25,8 @@ pub(super) struct Process {
     pub control_metrics: Arc<ControlMetrics>,
     pub life: Rc<Life>,
     pub certificates: Arc<Certificates>,
+    /// Resolves if this broker has to stop, because it lacks the authorizer of the others.
+    pub missing_authorizer: Option<oneshot::Receiver<MissingAuthorizer>>,
 }
 
 impl Process {
@@ -52,6 +55,7 @@ impl Process {
             control_metrics,
             life,
             certificates: Arc::default(),
+            missing_authorizer: None,
         }
     }
 

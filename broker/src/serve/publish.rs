@@ -3,9 +3,10 @@
 use std::sync::{Arc, OnceLock};
 
 use futures_util::future::LocalBoxFuture;
+use metadata::acl::{EnforcementWatch, MissingAuthorizer};
 use metadata::image::{ClusterImage, Delta};
 use metadata::service::Publish;
-use reactor::join_all;
+use reactor::{join_all, oneshot};
 use services::Services;
 use shard::{Router, ShardId, topic_config};
 
@@ -14,17 +15,34 @@ pub struct ShardPublisher {
     router: Router,
     /// Set before the shards start.
     services: Arc<OnceLock<Services>>,
+    /// For a broker without an authorizer, until it has to stop. The sender reaches the main thread.
+    enforcement: Option<(EnforcementWatch, oneshot::Sender<MissingAuthorizer>)>,
 }
 
 impl ShardPublisher {
-    pub fn new(router: Router, services: Arc<OnceLock<Services>>) -> ShardPublisher {
-        ShardPublisher { router, services }
+    pub fn new(
+        router: Router,
+        services: Arc<OnceLock<Services>>,
+        enforcement: Option<(EnforcementWatch, oneshot::Sender<MissingAuthorizer>)>,
+    ) -> ShardPublisher {
+        ShardPublisher {
+            router,
+            services,
+            enforcement,
+        }
     }
 }
 
 impl Publish for ShardPublisher {
     /// Returns when every shard has applied the delta. Ignores shards that have ended.
     fn publish(&mut self, image: Arc<ClusterImage>, delta: Arc<Delta>) -> LocalBoxFuture<'_, ()> {
+        if !delta.brokers.is_empty()
+            && let Some((watch, _)) = &mut self.enforcement
+            && let Err(missing) = watch.check(&image)
+            && let Some((_, stop)) = self.enforcement.take()
+        {
+            let _may_have_stopped = stop.send(missing);
+        }
         let applied = (0..self.router.shard_count()).map(|index| {
             let (image, delta) = (image.clone(), delta.clone());
             let services = (index == 0).then(|| self.services.clone());

@@ -52,6 +52,7 @@ pub(super) async fn serve_clients<G>(
     recording: Option<Task<Incarnations>>,
     ready: impl FnOnce(&Serving) -> G,
 ) -> Ending {
+    let missing_authorizer = process.missing_authorizer.take();
     let (running, directories, is_cluster) = (&broker.running, &broker.directories, broker.is_cluster);
     let (node, main, life) = (&running.node, &running.main, &process.life);
     let shard_count = resources.cores.len();
@@ -114,8 +115,15 @@ pub(super) async fn serve_clients<G>(
         let index = broker.shards.first_end().await;
         Err(ServeError::Shard { index })
     };
+    let lacks_authorizer = async {
+        match OptionFuture::from(missing_authorizer).await {
+            Some(Ok(missing)) => Err(ServeError::Authorizer(missing)),
+            Some(Err(_)) | None => std::future::pending().await,
+        }
+    };
     let ended = first_of([
         Box::pin(asked_to_stop),
+        Box::pin(lacks_authorizer),
         Box::pin(controller_ended),
         Box::pin(directories_failed),
         Box::pin(shard_ended),

@@ -69,6 +69,8 @@ pub struct BrokerConfig {
     pub has_watchdog: bool,
     /// `None`: there is no authorizer, and every client may do everything.
     pub authorization: Option<Authorization>,
+    /// Whether a broker without an authorizer stops if the others have one.
+    pub authorizer_required: bool,
     pub requests: RequestLimits,
     pub topics: TopicDefaults,
     pub fetch: FetchLimits,
@@ -543,6 +545,7 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
         },
         // checked by the rules for the start
         authorization: authorization::read(&reader).unwrap_or_default(),
+        authorizer_required: reader.boolean("ringlog.authorizer.required"),
         requests: RequestLimits {
             request_max_bytes: reader.count("socket.request.max.bytes"),
             connection_idle_ms: reader

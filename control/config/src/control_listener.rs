@@ -2,13 +2,29 @@
 
 use super::broker::BrokerConfig;
 use super::control_tls::TlsDemand;
+use super::error::ConfigError;
 use super::listener::{Endpoint, Listener};
-use super::settings::Warning;
+use super::roles::Roles;
+use super::settings::{Origin, Problem, Warning};
 use super::store_url::StoreUrl;
 use super::tls::ClientAuth;
+use super::voters::STORE;
 
 /// 128 bits in hexadecimal digits.
 const SECRET_CHARACTERS_ADVISED: usize = 32;
+
+/// The peers that may read and change the metadata through the control listener.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ControlAdmission {
+    /// Those that prove the cluster's secret.
+    Secret,
+    /// Those with a trusted certificate. No port for clients asks for one, so it is a broker's.
+    Certificate,
+    /// Nothing tells a broker from a stranger, so no other machine is admitted.
+    ThisMachine,
+    /// `ringlog.cluster.secret.required=false`
+    Everybody,
+}
 
 impl BrokerConfig {
     /// The address to bind: as configured, or as in the list of voters, or any port on the interface of a listener.
@@ -49,42 +65,64 @@ impl BrokerConfig {
         best.map(|listener| listener.endpoint.host.clone())
     }
 
-    /// The only hosts beside loopback from which the control listener takes changes. `None`: the address does not count.
-    ///
-    /// Without a secret and certificates, only its address tells a broker from a stranger. That is enough if the brokers
-    /// replicate through loopback, and all clients of other machines have to authenticate.
-    pub fn control_hosts(&self) -> Option<Vec<String>> {
-        let StoreUrl::Quorum(voters) = &self.store else {
-            return None;
-        };
-        let between = self.between_brokers(&self.listeners.bound)?;
-        let protection = self.protection();
-        let is_closed = protection.is_authenticated && !protection.has_open_listener;
-        let voters = voters.iter().map(|(_, endpoint)| endpoint.host.clone());
-        let own = [self.control_endpoint().host, self.advertised_control_host()];
-        (self.cluster_secret.is_none() && between.endpoint.is_loopback() && is_closed)
-            .then(|| voters.chain(own).filter(|host| !host.is_empty()).collect())
+    /// Who may read and change the metadata through the control listener.
+    pub fn control_admission(&self) -> ControlAdmission {
+        let is_quorum = matches!(self.store, StoreUrl::Quorum(_));
+        let needs_certificate = self.control_tls.as_ref().is_some_and(|control| {
+            control.tls.client_auth == ClientAuth::Required
+                && matches!(control.demand, TlsDemand::Required | TlsDemand::OnceAllHaveIt)
+        });
+        if !is_quorum || (self.cluster_secret.is_some() && self.cluster_secret_required) {
+            ControlAdmission::Secret
+        } else if needs_certificate && !self.clients_have_certificates() {
+            ControlAdmission::Certificate
+        } else if self.cluster_secret_required {
+            ControlAdmission::ThisMachine
+        } else {
+            ControlAdmission::Everybody
+        }
+    }
+
+    /// Whether a port for clients asks for certificates. Their CA is often that of the brokers, also if the truststores are different
+    /// files. Clients use the inter-broker listener if other machines reach no other.
+    fn clients_have_certificates(&self) -> bool {
+        let between = &self.replication.listener;
+        let is_for_brokers = self.listeners.remote().any(|listener| listener.name != *between);
+        let listeners = self.listeners.security.iter();
+        let for_clients = listeners.filter(|(name, _)| !is_for_brokers || *name != between);
+        let for_clients = for_clients.filter_map(|(_, security)| security.tls.as_ref());
+        for_clients
+            .chain(self.http_tls())
+            .any(|tls| tls.client_auth != ClientAuth::None)
+    }
+
+    /// The refusal of a node that needs other machines, and would admit none. The only voter in a file of Kafka needs none: that is how
+    /// Kafka describes a single broker.
+    pub(super) fn missing_secret(&self) -> Option<Problem> {
+        let is_of_kafka = self.settings.values().contains_key(STORE) && self.origin(STORE) == Origin::Derived;
+        let is_single = is_of_kafka
+            && self.roles == Roles::Combined
+            && matches!(&self.store, StoreUrl::Quorum(voters) if voters.len() == 1)
+            && self.as_voter().is_some();
+        let is_cut_off = self.control_admission() == ControlAdmission::ThisMachine && self.store.is_remote();
+        (is_cut_off && !is_single).then(|| Problem {
+            origin: None,
+            error: ConfigError::Conflict(
+                "A quorum beyond loopback needs a secret, or strangers could join it. Set ringlog.cluster.secret on all nodes to one \
+                 output of `openssl rand -hex 32`. If the cluster already runs without one, set ringlog.cluster.secret.required=false \
+                 until all nodes have it."
+                    .to_owned(),
+            ),
+        })
     }
 
     pub(super) fn control_warnings(&self) -> Vec<Warning> {
         let mut said = Vec::new();
         let endpoint = self.control_endpoint();
-        let needs_secret = self.cluster_secret.is_some() && self.cluster_secret_required;
-        let needs_certificate = self.control_tls.as_ref().is_some_and(|control| {
-            control.tls.client_auth == ClientAuth::Required && control.demand != TlsDemand::Optional
-        });
-        if matches!(self.store, StoreUrl::Quorum(_)) && !endpoint.is_loopback() && !needs_secret {
-            let who = match (needs_certificate, self.control_hosts()) {
-                (true, _) => "every client with a trusted certificate",
-                (false, Some(_)) => "everybody on the machines of the voters",
-                (false, None) => "everybody who reaches it",
-            };
-            let remedy = match self.cluster_secret {
-                Some(_) => "Remove ringlog.cluster.secret.required=false when all brokers have the secret",
-                None => "Set ringlog.cluster.secret",
-            };
+        if self.control_admission() == ControlAdmission::Everybody && !endpoint.is_loopback() {
             said.push(format!(
-                "the control listener {endpoint} lets {who} read and change the cluster's metadata. {remedy}. See docs/operate/secure-cluster.md"
+                "the control listener {endpoint} lets strangers read and change the cluster's metadata. Remove \
+                 ringlog.cluster.secret.required=false when all brokers have ringlog.cluster.secret. See docs/operate/secure-cluster.md"
             ));
         }
         let is_short = |secret: &String| secret.chars().count() < SECRET_CHARACTERS_ADVISED;
@@ -122,7 +160,7 @@ impl BrokerConfig {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Settings;
+    use super::super::{DirectoryUse, Settings};
     use super::*;
 
     const LOGINS: &str = "listener.security.protocol.map=A:PLAINTEXT,B:SASL_PLAINTEXT\nsasl.enabled.mechanisms=SCRAM-SHA-512\n";
@@ -166,17 +204,16 @@ mod tests {
 
     /// Breaks in production: everybody on the network can remove voters, and the operator does not know it.
     #[test]
-    fn a_quorum_warns_of_a_missing_or_short_secret() {
+    fn a_quorum_warns_of_an_optional_or_short_secret() {
         let secret = "ringlog.cluster.secret=0123456789abcdef0123456789abcdef";
         for (file, part) in [
             (
                 "1@127.0.0.1:9\nringlog.cluster.secret=known to three brokers",
                 "fewer than 32",
             ),
-            ("1@10.0.0.1:9", "Set ringlog.cluster.secret"),
             (
-                "1@127.0.0.1:9\nringlog.control.listener=0.0.0.0:9",
-                "everybody who reaches it",
+                "1@10.0.0.1:9\nringlog.cluster.secret.required=false",
+                "lets strangers",
             ),
             (
                 &format!("1@10.0.0.1:9\n{secret}\nringlog.cluster.secret.required=false"),
@@ -191,18 +228,50 @@ mod tests {
         }
     }
 
-    /// Breaks in production: strangers bypass authentication through the control listener, or brokers are locked out.
+    /// Breaks in production: a stranger, or a client with its certificate, joins the cluster. Or a single container does not start.
     #[test]
-    fn addresses_count_only_if_all_other_machines_must_authenticate() {
-        let hosts = |listeners| {
-            start(&format!(
-                "ringlog.store=quorum://1@h:9\n{LOGINS}listeners={listeners}"
-            ))
-            .0
-            .control_hosts()
+    fn other_machines_need_the_secret_or_a_certificate_that_no_client_has() {
+        use ControlAdmission::{Certificate, Everybody, Secret, ThisMachine};
+        let three = "ringlog.store=quorum://1@a:9,2@b:9,3@c:9";
+        let keys = "ssl.keystore.type=PEM\nssl.keystore.location=k\nssl.truststore.type=PEM\nssl.truststore.location=t";
+        let mtls = "ssl.client.auth=required\ninter.broker.listener.name=A\nlisteners=A://:1";
+        let with_clients = |protocol: &str| {
+            format!(
+                "{mtls},B://:2\nlistener.security.protocol.map=A:SSL,B:{protocol}\nsasl.enabled.mechanisms=SCRAM-SHA-512"
+            )
         };
-        assert!(hosts("A://127.0.0.1:1,B://:2").unwrap().contains(&"h".to_owned()));
-        assert_eq!(hosts("A://:1,B://:2"), None);
-        assert_eq!(hosts("A://127.0.0.1:1"), None);
+        let alone = format!("{mtls}\nlistener.security.protocol.map=A:SSL");
+        let (with_passwords, with_certificates) = (with_clients("SASL_SSL"), with_clients("SSL"));
+        for (store, more, admission, starts) in [
+            ("ringlog.store=etcd://e:1", "", Secret, true),
+            (
+                three,
+                "ringlog.cluster.secret=known to three brokers",
+                Secret,
+                true,
+            ),
+            (three, "ringlog.cluster.secret.required=false", Everybody, true),
+            (three, with_passwords.as_str(), Certificate, true),
+            (three, with_certificates.as_str(), ThisMachine, false),
+            (three, alone.as_str(), ThisMachine, false),
+            (three, "", ThisMachine, false),
+            ("ringlog.store=quorum://1@a:9", "", ThisMachine, false),
+            ("ringlog.store.next=quorum://1@a:9", "", ThisMachine, false),
+            ("controller.quorum.voters=1@a:9", "node.id=2", ThisMachine, false),
+            ("controller.quorum.voters=1@a:9", "", ThisMachine, true),
+            (
+                "ringlog.store=quorum://1@localhost:8,2@localhost:9",
+                "ringlog.control.listener=:8",
+                ThisMachine,
+                true,
+            ),
+        ] {
+            let mut settings = Settings::default();
+            let file = format!("{store}\n{keys}\n{more}");
+            settings.add_file(file.as_bytes()).unwrap();
+            let (config, _) = BrokerConfig::for_directory(settings, &|_| DirectoryUse::New).unwrap();
+            let found = (config.control_admission(), config.missing_secret().is_none());
+            assert_eq!(found, (admission, starts), "{file}");
+        }
     }
 }

@@ -3,12 +3,21 @@
 use super::error::ConfigError;
 use super::inter_broker;
 use super::read::Reader;
+use super::roles::Roles;
 use super::rules;
 use super::security::{self, DEFAULT_CONTROLLER, ListenerSecurity, SecurityProtocol};
 use super::store_url::StoreUrl;
 use super::tls::{ClientAuth, ListenerTls};
 
 const MODE: &str = "ringlog.control.tls";
+/// With the prefix of the control listener, each of these shows that it does not share the TLS of the listener between brokers.
+const OWN_TLS: [&str; 5] = [
+    "ssl.client.auth",
+    "ssl.keystore.location",
+    "ssl.keystore.key",
+    "ssl.truststore.location",
+    "ssl.truststore.certificates",
+];
 
 /// The TLS of the control listener.
 #[derive(Clone, Debug)]
@@ -26,8 +35,8 @@ pub enum TlsDemand {
     Required,
     /// Required unless a registered broker has no TLS. For settings that earlier releases ignore.
     OnceAllHaveIt,
-    /// Used wherever it works: a connection whose TLS fails is repeated without. No property has asked for it, and a secret in the
-    /// store identifies the brokers.
+    /// Used wherever it works: a connection whose TLS fails is repeated without. No property has asked for it, and a secret
+    /// identifies the brokers.
     Opportunistic,
 }
 
@@ -44,11 +53,14 @@ impl ControlTls {
             Some("none") => return Ok(None),
             Some("required") => Some((own(SecurityProtocol::Ssl)?, TlsDemand::Required)),
             Some(_) => Some((own(SecurityProtocol::Ssl)?, TlsDemand::Optional)),
-            // Earlier releases start without a key, so `unmet` reports the error.
-            None => protocol(broker)
-                .filter(|protocol| protocol.has_tls())
-                .and_then(|protocol| own(protocol).ok())
-                .map(|tls| (tls, TlsDemand::OnceAllHaveIt)),
+            None => match protocol(broker) {
+                // Earlier releases start without a key, so `unmet` reports the error.
+                Some(protocol) if protocol.has_tls() => {
+                    own(protocol).ok().map(|tls| (tls, TlsDemand::OnceAllHaveIt))
+                }
+                Some(_) => None,
+                None => like_replication(broker, &listener)?,
+            },
         };
         let chosen = match certificates_between_brokers(broker) {
             Some(between) => Some(with_certificates(broker, chosen, between)),
@@ -62,6 +74,32 @@ impl ControlTls {
     }
 }
 
+/// The TLS of a control listener whose protocol no property names.
+fn like_replication(
+    broker: &Reader<'_>,
+    listener: &str,
+) -> Result<Option<(ListenerTls, TlsDemand)>, ConfigError> {
+    let own = ListenerTls::of_listener(broker, listener, SecurityProtocol::Ssl);
+    let prefixed = broker.of_listener(listener);
+    let has_own = OWN_TLS.into_iter().any(|name| prefixed.own_value(name).is_some());
+    let (tls, demand) = match between_brokers(broker).and_then(|security| security.tls) {
+        Some(_) if has_own => return Ok(Some((own?, TlsDemand::OnceAllHaveIt))),
+        Some(between) => (Some(between), TlsDemand::OnceAllHaveIt),
+        // It does not know how its brokers replicate, so it serves both kinds.
+        None if Roles::of(broker) == Roles::Controller => (own.ok(), TlsDemand::Opportunistic),
+        None => return Ok(None),
+    };
+    Ok(tls.map(|mut tls| {
+        // Nobody has asked for certificates that name the hosts of the voters.
+        tls.checks_host_names = false;
+        (tls, demand)
+    }))
+}
+
+fn between_brokers(broker: &Reader<'_>) -> Option<ListenerSecurity> {
+    security::of_listener(broker, &inter_broker::name(broker)?).ok()
+}
+
 /// The TLS of the listener between brokers, if it asks for certificates, and no configured secret takes their place.
 ///
 /// The store does not count. Timeline otherwise: a quorum has moved to etcd. The first broker that restarts with the new
@@ -71,8 +109,9 @@ fn certificates_between_brokers(broker: &Reader<'_>) -> Option<ListenerTls> {
     if needs_secret {
         return None;
     }
-    let security = security::of_listener(broker, &inter_broker::name(broker)?).ok();
-    security.filter(ListenerSecurity::needs_certificate)?.tls
+    between_brokers(broker)
+        .filter(ListenerSecurity::needs_certificate)?
+        .tls
 }
 
 /// Makes the control listener ask for certificates, as the listener `between` brokers does.
@@ -146,7 +185,7 @@ fn protocol(broker: &Reader<'_>) -> Option<SecurityProtocol> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{BrokerConfig, Settings};
+    use super::super::{BrokerConfig, KeyStore, Settings};
     use super::*;
 
     const KEYS: &str = "ssl.keystore.type=PEM\nssl.keystore.location=k\nssl.truststore.type=PEM\nssl.truststore.location=t\n";
@@ -179,11 +218,39 @@ mod tests {
             asked("ringlog.control.tls=required"),
             Some((ClientAuth::Required, TlsDemand::Required))
         );
+        let plain = format!("{secret}\nlistener.security.protocol.map=SSL:SSL,CONTROLLER:PLAINTEXT");
         assert_eq!(
-            asked(&format!("{secret}\nringlog.cluster.secret.required=false")),
+            asked(&format!("{plain}\nringlog.cluster.secret.required=false")),
             Some((ClientAuth::Required, TlsDemand::Optional))
         );
-        assert_eq!(asked(secret), None);
+        assert_eq!(asked(&plain), None);
+    }
+
+    /// Breaks in production: the SCRAM keys cross the network in plain text, although all listeners have TLS.
+    #[test]
+    fn the_control_listener_has_tls_if_replication_has() {
+        let found = |more: &str| {
+            let control = start(&format!(
+                "{KEYS}ringlog.cluster.secret=known to three brokers\n{more}"
+            ))
+            .0?;
+            Some((control.tls.stores.keystore?, control.demand))
+        };
+        let key = |path: &str, demand| Some((KeyStore::PemFile(path.into()), demand));
+        let replication = "listeners=SSL://:1\nlistener.name.ssl.ssl.keystore.location=r";
+        assert_eq!(found(replication), key("r", TlsDemand::OnceAllHaveIt));
+        assert_eq!(
+            found(&format!(
+                "{replication}\nlistener.name.controller.ssl.keystore.location=c"
+            )),
+            key("c", TlsDemand::OnceAllHaveIt)
+        );
+        assert_eq!(
+            found("process.roles=controller"),
+            key("k", TlsDemand::Opportunistic)
+        );
+        assert_eq!(found(&format!("{replication}\n{MODE}=none")), None);
+        assert_eq!(found("listeners=PLAINTEXT://:1,SSL://:2"), None);
     }
 
     /// Breaks in production: the metadata crosses the network in plain text, although the file asks for TLS.

@@ -17,6 +17,7 @@
 //! properties without a function here are accepted with a warning, or rejected if ignoring them would be
 //! dangerous.
 
+mod access_properties;
 mod admin;
 mod agreement;
 mod alter;
@@ -109,6 +110,7 @@ pub use client::{
 };
 pub use client_listeners::{ClientListeners, changes_listeners};
 pub use console::{ConsoleMode, ConsoleSettings};
+pub use control_listener::ControlAdmission;
 pub use control_tls::{ControlTls, TlsDemand};
 pub use controller::{ControllerConfig, InternalTopicConfig};
 pub use controller_state::{STORE_MOVED, STORE_STARTS, is_controller_state};

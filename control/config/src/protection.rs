@@ -3,6 +3,8 @@
 use super::broker::BrokerConfig;
 use super::client_listeners::ClientListeners;
 use super::security::ListenerSecurity;
+use super::settings::StartError;
+use super::tls::ListenerTls;
 
 /// The protection that a broker's settings give its clients. A dedicated controller has no clients, so it can only be authorized.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +47,22 @@ impl BrokerConfig {
             is_authorized,
             has_open_listener: listeners.open().next().is_some(),
         }
+    }
+
+    /// Rejects settings with which a broker would be less protected than they suggest. Commands that open no port need no such check.
+    pub fn check_protection(&self) -> Result<(), StartError> {
+        let mut problems = self.ineffective_restrictions();
+        problems.extend(self.missing_secret());
+        match problems.is_empty() {
+            true => Ok(()),
+            false => Err(StartError { problems }),
+        }
+    }
+
+    /// The TLS of the admin port and of the schema registry.
+    pub(super) fn http_tls(&self) -> impl Iterator<Item = &ListenerTls> {
+        let registry = self.registry.as_ref().and_then(|registry| registry.tls.as_ref());
+        self.admin_security.tls.iter().chain(registry)
     }
 }
 

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
+use super::access_properties::resembled;
 use super::admin::{ADMIN_LISTENER, ADMIN_PROTOCOL};
 use super::bitnami::Bitnami;
 use super::broker::FirstUser;
@@ -356,7 +357,7 @@ impl Settings {
     }
 
     /// Why a property with a prefix has no effect.
-    fn scope_problem(&self, name: &ScopedName<'_>) -> Option<&'static str> {
+    pub(super) fn scope_problem(&self, name: &ScopedName<'_>) -> Option<&'static str> {
         match name.row.applies {
             Applies::AcceptedNoEffect(reason) => Some(reason),
             Applies::Yes | Applies::RefusedUnlessDefault(_) if !name.is_allowed() => {
@@ -469,7 +470,9 @@ fn unknown_options(name: &str, value: &str) -> Vec<Warning> {
 fn is_property(entry: &Entry) -> bool {
     let name = &entry.name;
     let is_plausible = name.contains('.') && name.chars().all(is_of_name) && !entry.value.is_empty();
-    is_plausible || scope::find(Owner::Broker, name).is_some() || suggestion(name).is_some()
+    is_plausible
+        || scope::find(Owner::Broker, name).is_some()
+        || suggestion(name).or_else(|| resembled(name)).is_some()
 }
 
 /// An argument of `--set` that is no pair, for a message. All but the name of a property may be a secret.
@@ -517,21 +520,13 @@ pub fn suggestion(name: &str) -> Option<&'static str> {
     }
     table::rows(Owner::Broker)
         .map(|row| row.name)
-        .find(|known| differs_by_one_typo(name, known))
+        .find(|known| is_within(name, known, 1))
 }
 
-/// Whether the names differ by one inserted, omitted or replaced character.
-fn differs_by_one_typo(a: &str, b: &str) -> bool {
-    let (a, b) = (a.as_bytes(), b.as_bytes());
-    let front = a.iter().zip(b).take_while(|(x, y)| x == y).count();
-    let back = a
-        .iter()
-        .rev()
-        .zip(b.iter().rev())
-        .take_while(|(x, y)| x == y)
-        .count();
-    let longest = a.len().max(b.len());
-    a.len().abs_diff(b.len()) <= 1 && front + back + 1 >= longest
+/// Whether at most `errors` inserted, omitted or replaced characters turn `a` into `b`.
+pub(super) fn is_within(a: &str, b: &str, errors: usize) -> bool {
+    // The lengths come first, because the distance to a very long line would take minutes.
+    a.len().abs_diff(b.len()) <= errors && strsim::levenshtein(a, b) <= errors
 }
 
 impl fmt::Display for Origin {

@@ -105,8 +105,8 @@ impl BrokerConfig {
             // Kafka can take such a directory back.
             DirectoryUse::OtherStore | DirectoryUse::Formatted if is_alone => None,
             DirectoryUse::New if is_alone && config.protection().checks_clients() && config.cluster_secret.is_none() => Some(
-                "without ringlog.cluster.secret, a control listener would let strangers in. So this broker is a cluster of its \
-                 own, which no other broker can join",
+                "without ringlog.cluster.secret, programs on this machine could bypass authentication and ACLs through a control \
+                 listener. So this broker is a cluster of its own, which no other broker can join",
             ),
             DirectoryUse::New | DirectoryUse::Formatted | DirectoryUse::OtherStore => {
                 return with_quorum(&settings, property, used);

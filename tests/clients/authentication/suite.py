@@ -42,7 +42,6 @@ def run(t):
     broker.settings.update(settings(broker.port, port))
     broker.settings["listeners"] += f",ENCRYPTED://127.0.0.1:{tls_port}"
     broker.settings |= {"ssl.keystore.type": "PEM", "ssl.keystore.location": broker.home / "broker-both.pem",
-                        "ssl.client.auth": "required",
                         "listener.name.encrypted.plain.sasl.jaas.config": f'{MODULE} required user_{USER}="{PASSWORD}";',
                         "listener.name.encrypted.plain.connections.max.reauth.ms": "5000"}
     broker.start()
@@ -227,8 +226,9 @@ def clients(t, broker, bootstrap, authority):
     with ThreadPoolExecutor() as pool:  # side by side, because they wait most of the time
         list(pool.map(log_in, programs))
 
-    with t.case("they needed no certificate, and the log says why"):
-        assert "ssl.client.auth needs the prefix listener.name.encrypted." in broker.output()
+    with t.case("they needed no certificate, so a file that demands one without the listener's prefix does not start"):
+        code, _, said = command([*broker.ringlog_command(), "--set", "ssl.client.auth=required"], check=False)
+        assert code == 1 and "ssl.client.auth has no effect" in said and "prefix" in said, said
 
     with t.case("no record is lost, and no connection, while logins are renewed"):
         for name in programs:

@@ -219,6 +219,7 @@ fn controller_config(id: i32, properties: &[String]) -> BrokerConfig {
         "ringlog.journal.file.bytes=1048576".to_owned(),
         "ringlog.journal.file.count=2".to_owned(),
         "message.max.bytes=65536".to_owned(),
+        crate::cluster::OPEN_QUORUM.to_owned(),
     ];
     let mut settings = Settings::default();
     for pair in pairs.iter().chain(properties) {

@@ -11,6 +11,7 @@ use kafka_protocol::messages::{ApiVersionsRequest, DescribeClusterRequest, Descr
 use kafka_protocol::protocol::Request;
 use metadata::store::ClusterSecret;
 use net::header::RequestHeader;
+use net::http::is_localhost;
 use net::member_proof::{Judged, ProofServer, is_member_proof, new_nonce};
 use node::cluster::transition::Transition;
 
@@ -34,8 +35,8 @@ const OPEN_TO_ALL: [i16; 3] = [
 pub(super) struct Demands {
     pub(super) secret: ClusterSecret,
     pub(super) tls: Option<TlsDemand>,
-    /// The only addresses beside loopback that may change the metadata. `None`: the address does not count.
-    pub(super) addresses: Option<Vec<IpAddr>>,
+    /// Other machines may not change the metadata, because nothing tells a broker from a stranger.
+    pub(super) is_for_this_machine: bool,
     pub(super) transition: Transition,
 }
 
@@ -58,14 +59,11 @@ pub(super) enum Admitted {
 }
 
 impl Gate {
-    pub(super) fn new(demands: Rc<Demands>, peer: IpAddr, has_tls: bool) -> Gate {
-        let peer = peer.to_canonical();
-        let is_unlisted = demands
-            .addresses
-            .as_ref()
-            .is_some_and(|addresses| !addresses.contains(&peer));
+    /// `local` is this side's address. A program that connects to an address of its own machine has that as its source.
+    pub(super) fn new(demands: Rc<Demands>, peer: IpAddr, local: Option<IpAddr>, has_tls: bool) -> Gate {
+        let is_of_this_machine = is_localhost(peer.to_canonical()) || local == Some(peer);
         Gate {
-            is_from_elsewhere: is_unlisted && !peer.is_loopback(),
+            is_from_elsewhere: demands.is_for_this_machine && !is_of_this_machine,
             demands,
             has_tls,
             proof: ProofServer::default(),
@@ -108,7 +106,10 @@ impl Gate {
         if is_open || self.is_trusted() {
             return Admitted::Request(frame);
         }
-        Admitted::Refused("it does not prove that it belongs to this cluster")
+        Admitted::Refused(match self.is_from_elsewhere {
+            true => "it is on another machine, and this node has no ringlog.cluster.secret",
+            false => "it does not prove that it belongs to this cluster",
+        })
     }
 
     fn judge(&self, header: &RequestHeader, body: &[u8]) -> Admitted {
@@ -147,6 +148,7 @@ mod tests {
                 ..Demands::default()
             }),
             PEER,
+            None,
             false,
         )
     }
@@ -159,7 +161,7 @@ mod tests {
                 tls: Some(demand),
                 ..Demands::default()
             };
-            Gate::new(Rc::new(demands), PEER, has_tls).admit(frame(ApiVersionsRequest::KEY))
+            Gate::new(Rc::new(demands), PEER, None, has_tls).admit(frame(ApiVersionsRequest::KEY))
         };
         assert_eq!(
             admitted(TlsDemand::OnceAllHaveIt, false),
@@ -175,22 +177,24 @@ mod tests {
         ));
     }
 
-    /// Breaks in production: a stranger removes a voter, although clients of other machines have to authenticate.
+    /// Breaks in production: a stranger joins a quorum that has no secret.
     #[test]
-    fn other_machines_change_nothing_if_addresses_count() {
+    fn other_machines_change_nothing_without_a_secret() {
         let demands = Rc::new(Demands {
-            addresses: Some(vec![PEER]),
+            is_for_this_machine: true,
             ..Demands::default()
         });
         let remove_voter = 81;
         for (peer, is_admitted) in [
             ("10.0.0.1", true),
-            ("::ffff:10.0.0.1", true),
+            ("::ffff:127.0.0.1", true),
             ("::1", true),
             ("10.0.0.2", false),
+            // The proxy of a service mesh delivers the connections of other pods from this address.
+            ("127.0.0.6", false),
         ] {
-            let admitted =
-                Gate::new(demands.clone(), peer.parse().unwrap(), false).admit(frame(remove_voter));
+            let admitted = Gate::new(demands.clone(), peer.parse().unwrap(), Some(PEER), false)
+                .admit(frame(remove_voter));
             assert_eq!(matches!(admitted, Admitted::Request(_)), is_admitted, "{peer}");
         }
     }

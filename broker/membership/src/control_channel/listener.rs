@@ -69,7 +69,8 @@ pub(super) async fn accept<A: ControllerApis>(
             let peer = incoming.peer_addr();
             match incoming.accept().await {
                 Ok(transport) => {
-                    let gate = Gate::new(demands, peer.ip(), transport.is_encrypted());
+                    let local = transport.local_addr().ok().map(|address| address.ip());
+                    let gate = Gate::new(demands, peer.ip(), local, transport.is_encrypted());
                     if let Err(why) = serve(transport, calls, &gate, apis).await {
                         warn_of_stranger(peer, why, &warned);
                     }

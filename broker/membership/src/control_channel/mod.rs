@@ -11,11 +11,10 @@ mod gate;
 mod listener;
 
 use std::io;
-use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use config::{ControlTls, Endpoint};
+use config::{ControlAdmission, ControlTls, Endpoint};
 use metadata::service::{ControlNetwork, OpenNetwork};
 use net::listener::Listener;
 use node::cluster::connector::Connector;
@@ -47,8 +46,7 @@ fn taken(error: &node::machine::address::ListenError) -> String {
 pub struct Protection {
     pub connector: Connector,
     pub tls: Option<ControlTls>,
-    /// The only hosts beside loopback that may change the metadata. `None`: the address does not count.
-    pub hosts: Option<Vec<String>>,
+    pub admission: ControlAdmission,
     pub certificates: Arc<Certificates>,
 }
 
@@ -63,13 +61,6 @@ impl Protection {
     }
 }
 
-/// Leaves out hosts whose names do not resolve.
-async fn addresses_of(hosts: &[String]) -> Vec<IpAddr> {
-    let resolved = reactor::join_all(hosts.iter().map(|host| reactor::resolve(host, 0))).await;
-    let addresses = resolved.into_iter().flat_map(Result::unwrap_or_default);
-    addresses.map(|address| address.ip().to_canonical()).collect()
-}
-
 async fn open(listen: &Endpoint, protection: Protection) -> io::Result<(Listener, Rc<gate::Demands>)> {
     let listener = node::machine::address::bind(listen)
         .await
@@ -78,16 +69,13 @@ async fn open(listen: &Endpoint, protection: Protection) -> io::Result<(Listener
     let Protection {
         connector,
         tls,
-        hosts,
+        admission,
         ..
     } = protection;
     let demands = gate::Demands {
         secret: connector.secret().clone(),
         tls: tls.map(|tls| tls.demand),
-        addresses: match hosts {
-            Some(hosts) => Some(addresses_of(&hosts).await),
-            None => None,
-        },
+        is_for_this_machine: admission == ControlAdmission::ThisMachine,
         transition: connector.transition().clone(),
     };
     Ok((listener, Rc::new(demands)))

@@ -55,6 +55,7 @@ const ETCD: &str = "etcd://e:1";
 const ZOOKEEPER: &str = "zookeeper://z:1";
 const KEYS: &str = "ssl.keystore.type=PEM\nssl.keystore.location=k\nssl.truststore.type=PEM";
 const MTLS: &str = "listeners=SSL://a:9092\nssl.client.auth=required\nssl.truststore.location=t";
+const PLAIN_CONTROL: &str = "listener.security.protocol.map=SSL:SSL,CONTROLLER:PLAINTEXT";
 
 fn configure(lines: &[&str], used: DirectoryUse) -> Result<(BrokerConfig, String), String> {
     let mut settings = Settings::default();
@@ -154,8 +155,11 @@ fn brokers_with_the_files_of_different_steps_reach_each_other() {
         for quorum in [&format!("ringlog.store={THREE}"), VOTERS, SERVERS] {
             assert_eq!(demand(quorum, &[]), Some(OnceAllHaveIt));
             assert_eq!(demand(quorum, &[&planned]), Some(OnceAllHaveIt));
-            assert_eq!(demand(quorum, &[&moved]), Some(Opportunistic));
-            assert_eq!(demand(quorum, &[&planned, SECRET]), None);
+            assert_eq!(demand(quorum, &[&moved]), Some(OnceAllHaveIt));
+            assert_eq!(demand(quorum, &[&planned, SECRET]), Some(OnceAllHaveIt));
+            assert_eq!(demand(quorum, &[&planned, PLAIN_CONTROL]), Some(OnceAllHaveIt));
+            assert_eq!(demand(quorum, &[&moved, PLAIN_CONTROL]), Some(Opportunistic));
+            assert_eq!(demand(quorum, &[&planned, SECRET, PLAIN_CONTROL]), None);
         }
     }
 }
@@ -169,7 +173,7 @@ fn a_default_that_follows_the_store_causes_a_warning() {
     let own_trust = "listeners=SSL://a:9092\nlistener.name.ssl.ssl.client.auth=required\nlistener.name.ssl.ssl.truststore.location=t\n\
                      ringlog.control.tls=required";
     let other_host = "listeners=PLAINTEXT://elsewhere:9092\nringlog.control.tls=required";
-    let of_etcd = format!("ringlog.store={ETCD}\n{SECRET}");
+    let of_etcd = format!("ringlog.store={ETCD}\n{SECRET}\n{PLAIN_CONTROL}");
     for (lines, part, remedy) in [
         (
             [two_listeners, "", &to_etcd],

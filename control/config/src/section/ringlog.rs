@@ -137,21 +137,20 @@ pub(super) const SECTION: Section = Section {
                  certificate must name the host.",
             ),
         string("ringlog.control.tls")
-            .default("none")
             .one_of(&["none", "optional", "required"])
             .doc(
                 "TLS between the brokers' control threads. If it is not set, the controller's entry in \
-                 listener.security.protocol.map decides, and TLS is required as soon as all registered brokers have it. optional: \
-                 brokers without it are always accepted, too.",
+                 listener.security.protocol.map decides, or else the inter-broker listener. TLS is then required as soon as all \
+                 registered brokers have it. optional: brokers without it are always accepted, too.",
             ),
         password("ringlog.cluster.secret").high().doc(
             "A text that only the brokers of this cluster know, at least 16 characters, better 32. Brokers prove to each other that \
-             they know it, and others cannot use the control listener. For a quorum only: with etcd and ZooKeeper, the brokers \
-             keep a secret in the store.",
+             they know it, and others cannot use the control listener. A quorum beyond loopback needs it. With etcd and \
+             ZooKeeper, the brokers keep a secret in the store.",
         ),
         boolean("ringlog.cluster.secret.required").default("true").doc(
-            "false: brokers without ringlog.cluster.secret are accepted, too. For the first of two rolling restarts that \
-             bring the secret to a running cluster.",
+            "false: brokers without ringlog.cluster.secret are accepted, too. Everybody who reaches the control listener can \
+             then change the metadata. For the rolling restarts that bring the secret to a running quorum.",
         ),
         boolean("ringlog.watchdog.enable").default("true").doc(
             "Whether a broker of a cluster starts a second process. It closes the client connections if \

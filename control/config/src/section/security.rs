@@ -16,6 +16,10 @@ pub(super) const SECTION: Section = Section {
             .low()
             .one_of(&["", STANDARD_AUTHORIZER])
             .doc("Authorizer that checks the requests of clients against the ACLs. Empty: every client may do everything."),
+        boolean("ringlog.authorizer.required").default("true").doc(
+            "false: a broker without authorizer.class.name also runs while the others enforce ACLs. For the restart that turns \
+             authorization off.",
+        ),
         string("super.users").default("").doc(
             "Principals that may do everything, separated by semicolons: `User:admin;User:CN=ops,O=Example`.",
         ),

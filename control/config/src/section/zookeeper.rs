@@ -10,7 +10,7 @@ pub(super) const SECTION: Section = Section {
     rows: &[
         boolean("zookeeper.set.acl").default("false").doc(
             "Only the broker's identities in ZooKeeper can read and change the znodes that it creates. All brokers need a common one: \
-             the same SASL user, or certificates with the same subject.",
+             the same SASL user, or certificates with the same subject. Unset: that holds only for the znode with the cluster's secret.",
         ),
         boolean("zookeeper.ssl.client.enable")
             .default("false")

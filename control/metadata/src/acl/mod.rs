@@ -5,6 +5,7 @@
 
 mod authorizer;
 mod binding;
+mod enforcement;
 mod entries;
 mod explanation;
 mod filter;
@@ -14,6 +15,7 @@ mod resources;
 
 pub use authorizer::Authorizer;
 pub use binding::AclBinding;
+pub use enforcement::{EnforcementWatch, MissingAuthorizer};
 pub use entries::AclEntries;
 pub use explanation::Explanation;
 pub use filter::{ANY, AclFilter, InvalidFilter};
