@@ -33,7 +33,7 @@ pub enum HandshakeError {
     TooSlow,
     #[error("the peer closed the connection during the TLS handshake")]
     Closed,
-    #[error("TLS handshake failed: {0}")]
+    #[error("TLS handshake failed: {0}{remedy}", remedy = remedy(.0))]
     Tls(#[from] rustls::Error),
     #[error("the client's certificate has no name that can be read: {0}")]
     NoName(String),
@@ -63,6 +63,16 @@ impl HandshakeError {
             | HandshakeError::Closed
             | HandshakeError::Io(_) => false,
         }
+    }
+}
+
+/// rustls also calls an issuer unknown that is in the truststore, but is no CA.
+fn remedy(error: &rustls::Error) -> &'static str {
+    match error {
+        rustls::Error::InvalidCertificate(rustls::CertificateError::UnknownIssuer) => {
+            " (the issuer must be in the truststore, and have basicConstraints=CA:TRUE)"
+        }
+        _ => "",
     }
 }
 

@@ -5,7 +5,7 @@
 //! | `stream.rs` | the bytes of a connection: encrypts, decrypts, says goodbye |
 //! | `handshake.rs` | the first messages, until both sides know each other |
 //! | `server.rs`, `client.rs` | what each side presents and demands |
-//! | `verifier.rs`, `common_name.rs`, `version_1.rs` | which certificates are trusted, and for which hosts |
+//! | `verifier.rs`, `usage.rs`, `common_name.rs`, `version_1.rs` | which certificates are trusted, and for which hosts |
 //! | `signatures.rs`, `signing_key.rs` | the algorithms that verify signatures, and the keys that make them |
 //! | `offer.rs`, `provider.rs` | versions and cipher suites; cryptography, with time and chance of the reactor |
 //! | `store.rs`, `pem.rs`, `jks.rs` | keys and certificates from PEM and from Java's keystores |
@@ -32,6 +32,7 @@ mod stream;
 mod subject;
 #[cfg(test)]
 mod tests;
+mod usage;
 mod verifier;
 mod version_1;
 

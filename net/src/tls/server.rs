@@ -16,7 +16,8 @@ use super::offer::Offer;
 use super::principal_rules::PrincipalRules;
 use super::provider::{Identity, ReactorClock, TlsConfigError, provider};
 use super::stream::TlsStream;
-use super::subject::{may_issue, subject};
+use super::subject::subject;
+use super::usage::is_authority;
 use super::verifier::ClientVerifier;
 
 /// Java refuses handshake messages above 32 KiB. With more names of authorities than fit, a listener sends none.
@@ -175,7 +176,7 @@ pub(super) fn roots(trusted: &[CertificateDer<'static>]) -> Result<Arc<RootCertS
     let mut roots = anchors(trusted)?;
     for (root, certificate) in roots.roots.iter_mut().zip(trusted) {
         // Emptied, not removed: a truststore may have no authority, and rustls builds no verifier without a root.
-        if !may_issue(certificate) {
+        if !is_authority(certificate) {
             root.subject = Der::from_slice(&[]);
             root.subject_public_key_info = Der::from_slice(&[]);
         }

@@ -1,11 +1,11 @@
-//! The fields that the broker reads from a certificate: its subject, its expiry, and whether it may issue others.
+//! The fields that the broker reads from a certificate: its subject and its expiry.
 
 use std::fmt::Write;
 
 use rustls::pki_types::CertificateDer;
 use x509_parser::asn1_rs::{Any, Tag, ToDer};
 use x509_parser::prelude::{FromDer, X509Certificate};
-use x509_parser::x509::{X509Name, X509Version};
+use x509_parser::x509::X509Name;
 
 use super::store::StoreError;
 
@@ -18,20 +18,6 @@ pub fn subject(certificate: &CertificateDer<'_>) -> Result<String, StoreError> {
 /// The end of its validity, in milliseconds since 1970.
 pub fn expires_ms(certificate: &CertificateDer<'_>) -> Result<i64, StoreError> {
     Ok(parse(certificate)?.validity().not_after.timestamp() * 1000)
-}
-
-/// Whether a trusted certificate is an authority. Version 1 has no field for that, and `keytool` makes self-signed
-/// authorities without it.
-pub(super) fn may_issue(certificate: &CertificateDer<'_>) -> bool {
-    let Ok(certificate) = parse(certificate) else {
-        return false;
-    };
-    let is_self_issued = certificate.subject().as_raw() == certificate.issuer().as_raw();
-    match certificate.basic_constraints() {
-        Ok(Some(constraints)) => constraints.value.ca,
-        Ok(None) => is_self_issued || certificate.version() == X509Version::V1,
-        Err(_) => false,
-    }
 }
 
 pub(super) fn parse<'a>(certificate: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, StoreError> {
@@ -76,19 +62,20 @@ fn java_name(name: &X509Name<'_>) -> String {
     parts.join(",")
 }
 
-/// Java reads the bytes of every type of string as UTF-8.
+/// Decodes each type of string as Java 25 does.
 fn text(value: &Any<'_>) -> Option<String> {
-    let is_string = matches!(
-        value.tag(),
-        Tag::PrintableString
-            | Tag::Utf8String
-            | Tag::T61String
-            | Tag::Ia5String
-            | Tag::GeneralString
-            | Tag::BmpString
-            | Tag::UniversalString
-    );
-    is_string.then(|| String::from_utf8_lossy(value.data).into_owned())
+    match value.tag() {
+        Tag::Utf8String => Some(String::from_utf8_lossy(value.data).into_owned()),
+        Tag::PrintableString | Tag::T61String | Tag::Ia5String | Tag::GeneralString => {
+            Some(value.data.iter().copied().map(char::from).collect())
+        }
+        Tag::BmpString => {
+            let units = value.data.chunks(2);
+            let units = units.map(|pair| pair.try_into().map_or(0xfffd, u16::from_be_bytes));
+            Some(String::from_utf16_lossy(&Vec::from_iter(units)))
+        }
+        _ => None,
+    }
 }
 
 fn escaped(text: &str) -> String {
@@ -130,7 +117,7 @@ mod tests {
     /// Breaks in production: an ACL or a super user that was copied from Kafka does not match.
     #[test]
     fn names_are_printed_as_java_prints_them() {
-        // printed by `X500Principal.getName` of OpenJDK
+        // printed by `X500Principal.getName` of OpenJDK 25
         for (der, name) in [
             (
                 "305c310b3009060355040613024445310b3009060355040813024245310f300d060355040713064265726c696e3111300f060355\
@@ -159,8 +146,8 @@ mod tests {
                 "STREET=x,DC=y,UID=z",
             ),
             ("300b3109300706035504031300", "CN="),
-            ("300f310d300b06035504031e0400610062", "CN=\\00a\\00b"),
-            ("300d310b300906035504031402e462", "CN=\u{fffd}b"),
+            ("300f310d300b06035504031e0400610062", "CN=ab"),
+            ("300d310b300906035504031402e462", "CN=\u{e4}b"),
         ] {
             assert_eq!(printed(&der.replace(' ', "")), name);
         }

@@ -380,14 +380,25 @@ fn certificates_of_version_1_are_checked_like_others() {
 fn a_trusted_client_is_no_authority() {
     simulated(async {
         let (ours, offer) = (Authority::new("ca"), Offer::default());
-        let key = KeyPair::generate_for(&PKCS_ED25519).expect("a key");
-        let mut params = CertificateParams::default();
-        params.is_ca = IsCa::ExplicitNoCa;
-        let self_signed = Identity {
-            chain: vec![params.self_signed(&key).expect("a certificate").der().clone()],
-            key: PrivateKeyDer::try_from(key.serialize_der()).expect("a key"),
+        let self_signed = |is_ca, key_usages| {
+            let key = KeyPair::generate_for(&PKCS_ED25519).expect("a key");
+            let mut params = CertificateParams::default();
+            (params.is_ca, params.key_usages) = (is_ca, key_usages);
+            Identity {
+                chain: vec![params.self_signed(&key).expect("a certificate").der().clone()],
+                key: PrivateKeyDer::try_from(key.serialize_der()).expect("a key"),
+            }
         };
-        for holder in [self_signed, ours.identity("holder")] {
+        for holder in [
+            self_signed(IsCa::ExplicitNoCa, Vec::new()),
+            self_signed(IsCa::NoCa, Vec::new()),
+            self_signed(
+                IsCa::Ca(BasicConstraints::Unconstrained),
+                vec![rcgen::KeyUsagePurpose::DigitalSignature],
+            ),
+            ours.identity("holder"),
+            ours.old_identity("rcgen self signed cert", 4000),
+        ] {
             let key = KeyPair::try_from(&holder.key).expect("a key");
             let impostor = Authority {
                 certificate: holder.chain[0].clone(),
@@ -400,7 +411,15 @@ fn a_trusted_client_is_no_authority() {
             let issued = ours.client(Some(impostor.old_identity("admin", 4000)), &offer);
             let [_, served] = meet(server(), &issued, "localhost").await;
             let said = refusal(served).to_string();
-            assert!(said.contains("UnknownIssuer"), "{said}");
+            assert!(
+                said.contains("UnknownIssuer") && said.contains("CA:TRUE"),
+                "{said}"
+            );
+
+            let trusting = TlsClient::new(&impostor.trust(), None, HostNameCheck::Https, &offer);
+            let posing = impostor.server(&ClientAuth::None, &offer);
+            let [client, _] = meet(posing, &trusting.expect("valid"), "localhost").await;
+            assert!(refusal(client).to_string().contains("UnknownIssuer"));
         }
     });
 }

@@ -13,6 +13,7 @@ use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, 
 use super::client::HostNameCheck;
 use super::common_name::{constrains_names, names_host};
 use super::subject::expires_ms;
+use super::usage::{Side, usable_issuers};
 use super::version_1::as_version_3;
 
 fn is_trusted_itself(
@@ -50,7 +51,7 @@ impl ClientCertVerifier for ClientVerifier {
         if is_trusted_itself(end_entity, &self.trusted, now) {
             return Ok(ClientCertVerified::assertion());
         }
-        let intermediates: Vec<_> = intermediates.iter().map(as_version_3).collect();
+        let intermediates = usable_issuers(Side::Client, end_entity, intermediates)?;
         self.issued
             .verify_client_cert(&as_version_3(end_entity), &intermediates, now)
     }
@@ -101,7 +102,7 @@ impl ServerCertVerifier for ServerVerifier {
         let verified = if is_trusted_itself(end_entity, &self.trusted, now) {
             verify_server_name(&ParsedCertificate::try_from(&readable)?, server_name)
         } else {
-            let intermediates: Vec<_> = intermediates.iter().map(as_version_3).collect();
+            let intermediates = usable_issuers(Side::Server, end_entity, intermediates)?;
             // the name is the last thing that it checks
             let issued = &self.issued;
             issued
