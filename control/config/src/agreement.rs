@@ -13,6 +13,7 @@ use super::layers::{Layers, Overrides};
 use super::property::Owner;
 use super::remote_store::REMOTE_URL;
 use super::table;
+use super::text::java_trim;
 use super::value::Value;
 
 /// Settings that must be equal on all brokers, in addition to those that the controller reads. If a setting has several names, such as
@@ -130,7 +131,7 @@ fn comparable(name: &str, value: Value) -> String {
     let (mut elements, separator) = match value {
         Value::List(elements) if name != "ringlog.leader.racks" => (elements, ","),
         Value::Text(users) if name == "super.users" => {
-            let users = users.split(';').map(str::trim).filter(|user| !user.is_empty());
+            let users = users.split(';').map(java_trim).filter(|user| !user.is_empty());
             (users.map(str::to_owned).collect(), ";")
         }
         value => return value.to_string(),

@@ -4,6 +4,7 @@ use types::Principal;
 
 use super::error::ConfigError;
 use super::read::Reader;
+use super::text::java_trim;
 
 /// The only authorizer, by the name of Kafka's class.
 pub(super) const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
@@ -29,7 +30,7 @@ pub(super) fn read(broker: &Reader<'_>) -> Result<Option<Authorization>, ConfigE
 
 /// Reads the value of `super.users`. Semicolons separate them, because the names of certificates contain commas.
 pub fn super_users(text: &str) -> Result<Vec<Principal>, ConfigError> {
-    let users = text.split(';').map(str::trim).filter(|user| !user.is_empty());
+    let users = text.split(';').map(java_trim).filter(|user| !user.is_empty());
     users
         .map(|user| {
             Principal::parse(user).map_err(|_| {

@@ -154,7 +154,7 @@ pub use settings::suggestion;
 pub use settings::{Origin, Problem, Settings, SettingsError, StartError, Warning};
 pub use store_url::{StoreUrl, StoreUrlError};
 pub use table::{rows, sections};
-pub use text::{TextError, decode_text, decode_text_lossy};
+pub use text::{TextError, decode_text, decode_text_lossy, java_trim};
 pub use throttled::ThrottledReplicas;
 pub use tls::{ClientAuth, KeyStore, ListenerTls, Secret, TlsSettings, TrustStore};
 pub use topic::{CleanupPolicy, Compression, Durability, SubjectStrategy, TimestampType, TopicConfig};

@@ -3,6 +3,7 @@
 use super::error::ConfigError;
 use super::jaas::LoginModule;
 use super::read::Reader;
+use super::text::java_trim;
 use super::tls::TlsSettings;
 use super::url::{Url, shown};
 
@@ -113,10 +114,7 @@ impl SignedTokenSettings {
         listener: &str,
         module: &LoginModule,
     ) -> Result<SignedTokenSettings, ConfigError> {
-        let text = |name: &'static str| {
-            let value = own.text(name).map(|text| text.trim().to_owned());
-            value.filter(|text| !text.is_empty())
-        };
+        let text = |name: &'static str| own.text(name).filter(|text| !text.is_empty());
         let conflict =
             |why: String| ConfigError::Conflict(format!("Listener {listener}, OAUTHBEARER: {why}"));
         let url = text(JWKS_URL).ok_or_else(|| {
@@ -174,7 +172,7 @@ const CLOCK_SKEW_OPTION: &str = "unsecuredValidatorAllowableClockSkewMs";
 impl UnsignedTokenSettings {
     fn read(module: &LoginModule) -> Result<UnsignedTokenSettings, ConfigError> {
         let option = |name: &str| {
-            let value = module.options.get(name).map(|value| value.trim());
+            let value = module.options.get(name).map(|value| java_trim(value));
             value.filter(|value| !value.is_empty())
         };
         let clock_skew_ms = option(CLOCK_SKEW_OPTION).unwrap_or("0");
@@ -186,7 +184,7 @@ impl UnsignedTokenSettings {
             scope_claim: option("unsecuredValidatorScopeClaimName")
                 .unwrap_or("scope")
                 .to_owned(),
-            required_scope: scope.split_whitespace().map(str::to_owned).collect(),
+            required_scope: scope.split_ascii_whitespace().map(str::to_owned).collect(),
             subject_claim: option("unsecuredValidatorPrincipalClaimName")
                 .unwrap_or("sub")
                 .to_owned(),

@@ -3,6 +3,7 @@
 use super::bounds::Bounds;
 use super::error::ConfigError;
 use super::scope::Scope;
+use super::text::java_trim;
 use super::value::{EMPTY_ELEMENT, Kind, Value};
 
 /// The kind of resource that has the property.
@@ -123,6 +124,18 @@ pub struct Section {
     pub rows: &'static [Property],
 }
 
+/// These values decide who a client is, so they are trimmed exactly as in Kafka. Other values may have Unicode's spaces around them:
+/// stored configs with one must keep their meaning.
+const IDENTITY_PROPERTIES: [&str; 7] = [
+    "super.users",
+    "ssl.principal.mapping.rules",
+    "sasl.kerberos.principal.to.local.rules",
+    "sasl.oauthbearer.expected.audience",
+    "sasl.oauthbearer.expected.issuer",
+    "sasl.oauthbearer.scope.claim.name",
+    "sasl.oauthbearer.sub.claim.name",
+];
+
 impl Property {
     /// Password values are never shown.
     pub fn is_sensitive(&self) -> bool {
@@ -137,7 +150,11 @@ impl Property {
     /// Parses and checks a value that the operator has set under the prefixed name `name`.
     pub(super) fn parse_as(&self, name: &str, text: &str) -> Result<Value, ConfigError> {
         let invalid = |value, reason| self.invalid(name, value, reason);
-        let value = Value::parse(self.kind, text).map_err(|reason| invalid(text.to_owned(), reason))?;
+        let value = match IDENTITY_PROPERTIES.contains(&self.name) {
+            true => Value::parse_trimming(self.kind, text, java_trim),
+            false => Value::parse(self.kind, text),
+        };
+        let value = value.map_err(|reason| invalid(text.to_owned(), reason))?;
         if self.applies == Applies::Yes
             && self.bounds != Bounds::ThrottledReplicas
             // Directories with another store start with any list of voters.

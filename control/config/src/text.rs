@@ -1,4 +1,4 @@
-//! Decoding of text files.
+//! Text from files and clients: its decoding, and Java's idea of white space.
 
 use thiserror::Error;
 
@@ -43,6 +43,12 @@ pub fn decode_text(bytes: &[u8]) -> Result<String, TextError> {
 /// Like [`decode_text`], for formats whose own parser rejects what is no text, such as PEM and JSON.
 pub fn decode_text_lossy(bytes: &[u8]) -> String {
     decode_text(bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes).into_owned())
+}
+
+/// Trims as Java's `String.trim` does: spaces and control characters of ASCII. `str::trim` also removes Unicode's spaces, and so would
+/// give two users one name.
+pub fn java_trim(text: &str) -> &str {
+    text.trim_matches(|char: char| char <= ' ')
 }
 
 #[cfg(test)]

@@ -74,7 +74,12 @@ impl Value {
 
     /// Parses the text of a property. The error has Kafka's words.
     pub fn parse(kind: Kind, text: &str) -> Result<Value, String> {
-        let text = text.trim();
+        Value::parse_trimming(kind, text, str::trim)
+    }
+
+    /// `trim` applies to the text, and to each element of a list.
+    pub(super) fn parse_trimming(kind: Kind, text: &str, trim: fn(&str) -> &str) -> Result<Value, String> {
+        let text = trim(text);
         match kind {
             Kind::Boolean if text.eq_ignore_ascii_case("true") => Ok(Value::Boolean(true)),
             Kind::Boolean if text.eq_ignore_ascii_case("false") => Ok(Value::Boolean(false)),
@@ -88,7 +93,7 @@ impl Value {
             },
             Kind::String | Kind::Class => Ok(Value::Text(text.to_owned())),
             Kind::Password => Ok(Value::Password(text.to_owned())),
-            Kind::List => Ok(Value::List(list(text))),
+            Kind::List => Ok(Value::List(list(text, trim))),
         }
     }
 }
@@ -105,12 +110,12 @@ fn not_a_number(kind: Kind) -> String {
 }
 
 /// Splits at commas. An empty text is an empty list. Repeated elements are dropped, as in Kafka since 4.2.
-fn list(text: &str) -> Vec<String> {
+fn list(text: &str, trim: fn(&str) -> &str) -> Vec<String> {
     let mut elements: Vec<String> = Vec::new();
     if text.is_empty() {
         return elements;
     }
-    for element in text.split(',').map(str::trim) {
+    for element in text.split(',').map(trim) {
         if !elements.iter().any(|known| known == element) {
             elements.push(element.to_owned());
         }

@@ -42,9 +42,9 @@ impl Claims {
         let Some(value) = self.value(name) else {
             return Ok(None);
         };
-        let seconds = value.as_f64().filter(|seconds| *seconds >= 0.0);
+        let is_time = |seconds: &f64| (0.0..(i64::MAX / 1000) as f64).contains(seconds);
+        let seconds = value.as_f64().filter(is_time);
         let seconds = seconds.ok_or_else(|| TokenError::Invalid(name.to_owned()))?;
-        // saturates
         Ok(Some((seconds * 1000.0).round() as i64))
     }
 

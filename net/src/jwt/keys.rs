@@ -4,13 +4,13 @@ use std::str::FromStr;
 
 use config::decode_text_lossy;
 use jsonwebtoken::jwk::{AlgorithmParameters, EllipticCurve, Jwk, KeyAlgorithm, KeyOperations, PublicKeyUse};
-use jsonwebtoken::{Algorithm, DecodingKey, Validation};
+use jsonwebtoken::{Algorithm, DecodingKey};
 use serde::Deserialize;
-use serde_json::{Map, Value};
-use types::base64;
+use serde_json::Value;
 
 use super::claims::Claims;
 use super::error::{TokenError, shortened};
+use super::members::members;
 use super::signature;
 
 /// The keys with which an issuer's tokens are verified.
@@ -20,6 +20,8 @@ pub struct VerificationKeys(Vec<VerificationKey>);
 #[derive(Clone, Debug)]
 struct VerificationKey {
     id: Option<String>,
+    /// The hashes of the key's certificate, with SHA-1 and SHA-256.
+    thumbprints: [Option<String>; 2],
     algorithms: Vec<Algorithm>,
     key: DecodingKey,
 }
@@ -31,9 +33,6 @@ pub struct KeysError(String);
 /// A header has the names of an algorithm and a key, and perhaps certificates. It is decoded before anybody knows whether
 /// the token is genuine.
 const HEADER_BYTES_MAX: usize = 16 * 1024;
-
-/// How many keys are tried for a token that does not name its key.
-const ATTEMPTS_MAX: usize = 4;
 
 impl VerificationKeys {
     /// Reads a JWKS. Keys that verify no signature are left out, and so are secret ones (`oct`): who verifies with them
@@ -58,60 +57,63 @@ impl VerificationKeys {
         self.0.is_empty()
     }
 
-    /// Whether there is a key for the token.
-    ///
-    /// # Errors
-    /// [`TokenError::UnknownKey`], unless the token cannot be accepted with any key.
-    pub fn find(&self, token: &str) -> Result<(), TokenError> {
-        self.fitting(token).map(drop)
-    }
-
     /// Verifies the signature. The claims still have to be checked.
     pub fn verify(&self, token: &str) -> Result<Claims, TokenError> {
-        let (algorithm, keys) = self.fitting(token)?;
-        let mut only_signature = Validation::new(algorithm);
-        only_signature.required_spec_claims.clear();
-        only_signature.validate_exp = false;
-        only_signature.validate_aud = false;
-        let decode = |key: &VerificationKey| {
-            jsonwebtoken::decode::<Map<String, Value>>(token, &key.key, &only_signature).ok()
-        };
-        let decoded = keys.into_iter().find_map(decode);
-        decoded
-            .map(|decoded| Claims::new(decoded.claims))
-            .ok_or(TokenError::Signature)
-    }
-
-    /// The keys that may have signed the token, at least one.
-    fn fitting(&self, token: &str) -> Result<(Algorithm, Vec<&VerificationKey>), TokenError> {
-        #[derive(Deserialize)]
-        struct Header {
-            alg: String,
-            kid: Option<String>,
-        }
         let parts: Vec<&str> = token.splitn(4, '.').collect();
-        let [header, _, _] = parts[..] else {
+        let [header, claims, signature] = parts[..] else {
             return Err(TokenError::Parts);
         };
-        if header.len() > HEADER_BYTES_MAX {
-            return Err(TokenError::Header);
+        let (algorithm, key) = self.key_for(Header::parse(header).ok_or(TokenError::Header)?)?;
+        let signed = &token.as_bytes()[..header.len() + 1 + claims.len()];
+        if !jsonwebtoken::crypto::verify(signature, signed, key, algorithm).unwrap_or(false) {
+            return Err(TokenError::Signature);
         }
-        let header = base64::decode_url(header).ok_or(TokenError::Header)?;
-        let header: Header = serde_json::from_slice(&header).map_err(|_| TokenError::Header)?;
+        members(claims).map(Claims::new).ok_or(TokenError::Claims)
+    }
+
+    /// As in Kafka, only the first key that fits the header is tried.
+    fn key_for(&self, header: Header) -> Result<(Algorithm, &DecodingKey), TokenError> {
         let refused = || TokenError::Algorithm(shortened(&header.alg));
         let algorithm = Algorithm::from_str(&header.alg).map_err(|_| refused())?;
         let name = name(algorithm).ok_or_else(refused)?;
         let fits = |key: &&VerificationKey| {
-            key.algorithms.contains(&algorithm) && (header.kid.is_none() || key.id == header.kid)
+            let mut thumbprints = key.thumbprints.iter().zip([&header.x5t, &header.x5t_s256]);
+            key.algorithms.contains(&algorithm)
+                && (header.kid.is_none() || key.id == header.kid)
+                && thumbprints.all(|(own, named)| own.is_none() || named.is_none() || own == named)
         };
-        let keys: Vec<_> = self.0.iter().filter(fits).take(ATTEMPTS_MAX).collect();
-        match keys.is_empty() {
-            true => Err(TokenError::UnknownKey {
+        match self.0.iter().find(fits) {
+            Some(key) => Ok((algorithm, &key.key)),
+            None => Err(TokenError::UnknownKey {
                 id: header.kid,
                 algorithm: name,
             }),
-            false => Ok((algorithm, keys)),
         }
+    }
+}
+
+#[derive(Deserialize)]
+struct Header {
+    alg: String,
+    kid: Option<String>,
+    x5t: Option<String>,
+    #[serde(rename = "x5t#S256")]
+    x5t_s256: Option<String>,
+    cty: Option<String>,
+}
+
+impl Header {
+    /// `None` also if the header gives the token another meaning: through an extension, or with a further token in place of the claims.
+    fn parse(part: &str) -> Option<Header> {
+        if part.len() > HEADER_BYTES_MAX {
+            return None;
+        }
+        let fields = members(part)?;
+        let has_extension = fields.contains_key("crit") || fields.contains_key("b64");
+        let header: Header = serde_json::from_value(Value::Object(fields)).ok()?;
+        let content = header.cty.as_deref().unwrap_or_default().to_ascii_lowercase();
+        let is_nested = matches!(content.as_str(), "jwt" | "application/jwt");
+        (!has_extension && !is_nested).then_some(header)
     }
 }
 
@@ -172,6 +174,10 @@ impl VerificationKey {
         }
         Some(VerificationKey {
             id: common.key_id.clone(),
+            thumbprints: [
+                common.x509_sha1_fingerprint.clone(),
+                common.x509_sha256_fingerprint.clone(),
+            ],
             algorithms,
             key: DecodingKey::from_jwk(&jwk).ok()?,
         })

@@ -1,6 +1,7 @@
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair};
 use serde_json::json;
+use types::base64;
 
 use super::*;
 
@@ -105,7 +106,7 @@ fn forged_tokens_are_refused() {
     assert_eq!(subject(&keys, &format!("{good}.x")), Err(TokenError::Parts));
     // an extension that is not understood
     let critical = json!({"alg": "ES256", "kid": "a", "crit": ["exp"], "exp": 1});
-    assert_eq!(subject(&keys, &ours.sign(&critical)), Err(TokenError::Signature));
+    assert_eq!(subject(&keys, &ours.sign(&critical)), Err(TokenError::Header));
 
     // the public key, used as the secret of HMAC
     let public = ours.0.public_key().as_ref().to_vec();
@@ -129,7 +130,8 @@ fn the_header_names_the_key() {
     let (old, new) = (P256::new(), P256::new());
     let keys = keys(&[old.jwk("old"), new.jwk("new")]);
     assert!(accepts(&keys, &new.sign(&json!({"alg": "ES256", "kid": "new"}))));
-    assert!(accepts(&keys, &new.sign(&json!({"alg": "ES256"}))), "tries both");
+    let unnamed = json!({"alg": "ES256"});
+    assert!(accepts(&keys, &old.sign(&unnamed)) && !accepts(&keys, &new.sign(&unnamed)));
     let wrong = new.sign(&json!({"alg": "ES256", "kid": "old"}));
     assert_eq!(subject(&keys, &wrong), Err(TokenError::Signature));
     for header in [

@@ -7,6 +7,7 @@
 mod claims;
 mod error;
 mod keys;
+mod members;
 mod signature;
 mod signed;
 mod unsigned;

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use config::java_trim;
+
 use super::claims::{Claims, in_ms, lifetime};
 use super::error::{TokenError, shortened};
 use crate::sasl::Bearer;
@@ -23,11 +25,15 @@ pub struct SignedTokens {
 impl SignedTokens {
     /// `now_ms`: since 1970.
     pub fn check(&self, claims: &Claims, now_ms: i64) -> Result<Bearer, TokenError> {
+        // Kafka checks the types of these claims even if it does not use them.
+        for name in ["sub", "iss", "jti"] {
+            claims.text(name)?;
+        }
         let expires_ms = self.check_times(claims, now_ms)?;
         self.check_audience(claims)?;
         self.check_issuer(claims)?;
         self.check_scope(claims)?;
-        let subject = claims.text(&self.subject_claim)?.map(str::trim);
+        let subject = claims.text(&self.subject_claim)?.map(java_trim);
         let subject = subject.ok_or_else(|| TokenError::Missing(self.subject_claim.clone()))?;
         if subject.is_empty() {
             return Err(TokenError::Invalid(self.subject_claim.clone()));
@@ -87,7 +93,7 @@ impl SignedTokens {
     /// Nothing uses the scope. Kafka refuses one with empty or repeated elements.
     fn check_scope(&self, claims: &Claims) -> Result<(), TokenError> {
         let mut scope = claims.texts(&self.scope_claim)?.unwrap_or_default();
-        scope.iter_mut().for_each(|element| *element = element.trim());
+        scope.iter_mut().for_each(|element| *element = java_trim(element));
         scope.sort_unstable();
         let is_repeated = scope.windows(2).any(|pair| pair[0] == pair[1]);
         match is_repeated || scope.contains(&"") {
@@ -163,8 +169,18 @@ mod tests {
             (json!({"sub": null}), missing("sub")),
             (json!({"sub": " "}), invalid("sub")),
             (json!({"sub": 7}), invalid("sub")),
+            (json!({"jti": 7}), invalid("jti")),
+            (json!({"exp": 1e30}), invalid("exp")),
         ] {
             assert_eq!(check(changes.clone()), Err(error), "{changes}");
+        }
+    }
+
+    /// Breaks in production: a user whose name only looks like that of the super user becomes the super user.
+    #[test]
+    fn unicode_spaces_belong_to_the_name() {
+        for name in ["admin\u{a0}", "\u{2003}admin", "admin\u{85}"] {
+            assert_eq!(check(json!({"sub": name})).unwrap().user, name);
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use config::java_trim;
 use serde::Deserialize;
 use types::base64;
 
@@ -39,7 +40,7 @@ impl UnsignedTokens {
         let claims = Claims::new(decode(claims).ok_or(TokenError::Claims)?);
         let subject = claims.text(&self.subject_claim)?;
         let subject = subject.ok_or_else(|| TokenError::Missing(self.subject_claim.clone()))?;
-        if subject.trim().is_empty() {
+        if java_trim(subject).is_empty() {
             return Err(TokenError::Invalid(self.subject_claim.clone()));
         }
         let expires_ms = claims.expiry_ms(now_ms, self.clock_skew)?;
@@ -55,7 +56,7 @@ impl UnsignedTokens {
             }
         }
         let scope = claims.texts(&self.scope_claim)?.unwrap_or_default();
-        let has = |required: &&String| scope.iter().any(|element| element.trim() == **required);
+        let has = |required: &&String| scope.iter().any(|element| java_trim(element) == **required);
         match self.required_scope.iter().find(|required| !has(required)) {
             Some(missing) => Err(TokenError::Scope {
                 missing: missing.clone(),

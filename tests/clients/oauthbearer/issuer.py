@@ -28,11 +28,12 @@ class Issuer:
         self.folder = folder
         self.servers = []
         self.tunnels = []
+        self.readings = 0
         self.rotate()
 
-    def rotate(self):
+    def rotate(self, key_id=None):
         """Signs with a new key, and forgets the old one."""
-        self.key_id = f"key-{time.monotonic_ns()}"
+        self.key_id = key_id or f"key-{time.monotonic_ns()}"
         self.jwks = {"keys": [self.new_key(self.key_id)]}
 
     def new_key(self, key_id):
@@ -74,6 +75,7 @@ class Issuer:
                 if path == "/moved":
                     self.answer(302, {}, location=query)
                 else:
+                    issuer.readings += 1
                     self.answer(200, issuer.jwks) if path == "/keys" else self.answer(404, {})
 
             def do_CONNECT(self):

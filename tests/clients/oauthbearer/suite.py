@@ -2,6 +2,7 @@
 
 import os
 import sys
+import time
 from pathlib import Path
 from unittest import mock
 
@@ -72,6 +73,15 @@ def run(t):
         issuer.rotate()
         assert log_in(ports["clients"], issuer.token()) == b"", "the first login waits for the key"
         assert log_in(ports["clients"], old) == INVALID, "the old key is still valid"
+
+    with t.case("a new key may keep the id of the old one, and wrong signatures do not flood the issuer"):
+        old = issuer.token()
+        issuer.rotate(issuer.key_id)
+        assert log_in(ports["clients"], issuer.token()) == b"", "the first login waits for the key"
+        readings, began = issuer.readings, time.monotonic()
+        for _ in range(10):
+            assert log_in(ports["clients"], old) == INVALID
+        assert issuer.readings - readings <= 1 + (time.monotonic() - began) // 10, issuer.readings - readings
 
     with t.case("long and malformed tokens are refused"):
         for token in ["x", "a.b.c", "." * 100_000, "x" * 500_000, issuer.token(name="x" * 300_000)[:-9]]:

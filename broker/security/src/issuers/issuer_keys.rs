@@ -15,7 +15,7 @@ use net::jwt::{Claims, KeysError, TokenError, VerificationKeys};
 use reactor::oneshot;
 use types::Backoff;
 
-use super::refresh_plan::{Pace, RefreshPlan};
+use super::refresh_plan::{Pace, RefreshPlan, WantedKey};
 
 /// Files are local, so a look costs little. A guess.
 const FILE_INTERVAL: Duration = Duration::from_secs(5);
@@ -102,7 +102,7 @@ impl IssuerKeys {
         Ok(keys.verify(token)?)
     }
 
-    /// If the token names an unknown key, waits for a reading that may find it.
+    /// If no known key verifies the token, waits for a reading that may find its key.
     ///
     /// # Errors
     /// If no keys have been read yet: the token may be valid.
@@ -118,15 +118,16 @@ impl IssuerKeys {
 
     /// Returns the end of a reading that may find the token's key. `None`: there is nothing to wait for.
     fn ask_for_key(&self, token: &str) -> Option<oneshot::Receiver<()>> {
-        let mut state = self.lock();
-        let id = match &state.keys {
-            Ok(keys) => match keys.find(token) {
-                Err(TokenError::UnknownKey { id, .. }) => id.unwrap_or_default(),
-                _ => return None,
-            },
-            Err(_) => String::new(),
+        let wanted = match self.verify(token) {
+            Err(Unverified::Token(TokenError::UnknownKey { id, .. })) => {
+                WantedKey::Unknown(id.unwrap_or_default())
+            }
+            Err(Unverified::Token(TokenError::Signature)) => WantedKey::Replaced,
+            Err(Unverified::NoKeys(_)) => WantedKey::Unknown(String::new()),
+            Err(Unverified::Token(_)) | Ok(_) => return None,
         };
-        if !state.plan.ask_for(reactor::now(), &id) {
+        let mut state = self.lock();
+        if !state.plan.ask_for(reactor::now(), wanted) {
             return None;
         }
         let (ended, end_of_reading) = reactor::oneshot();

@@ -1,5 +1,5 @@
 //! When the keys of an issuer are read. Like Kafka's `RefreshingHttpsJwks`: at intervals, sooner after a failure, and at
-//! once for a token that names an unknown key.
+//! once for a token that names an unknown key. Unlike there, also for a token whose signature fails.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -24,13 +24,22 @@ pub struct RefreshPlan {
     is_reading: bool,
     /// Since the last success.
     failures: u32,
-    /// Unknown keys that tokens named, the latest at the end.
+    /// Keys that tokens needed, the latest at the end.
     missing: VecDeque<Missing>,
+}
+
+/// A key that a token needs, and that the broker lacks.
+#[derive(Debug, PartialEq, Eq)]
+pub enum WantedKey {
+    /// The token names this id, and no key has it.
+    Unknown(String),
+    /// The token's signature fails. The issuer may have given a new key the id of the old one.
+    Replaced,
 }
 
 #[derive(Debug)]
 struct Missing {
-    id: String,
+    key: WantedKey,
     asked: Instant,
 }
 
@@ -38,6 +47,10 @@ struct Missing {
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(60);
 const MISSING_MAX: usize = 16;
 const ID_CHARS_MAX: usize = 1000;
+
+/// All wrong signatures together are worth one reading in this time. It is short, because a client with an old token can use up that
+/// reading just before the issuer changes its key. A guess.
+const REPLACED_AGAIN_AFTER: Duration = Duration::from_secs(10);
 
 /// Strangers can invent names of keys, and must not make the broker flood the issuer with requests. A guess.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -78,20 +91,22 @@ impl RefreshPlan {
         }
     }
 
-    /// A token names a key that is not known. Returns whether a reading that may find it has not ended yet.
-    pub fn ask_for(&mut self, now: Instant, id: &str) -> bool {
+    /// A token needs a key. Returns whether a reading that may find it has not ended yet.
+    pub fn ask_for(&mut self, now: Instant, key: WantedKey) -> bool {
         if self.began.is_none() || self.is_reading {
             return true;
         }
-        if id.chars().count() > ID_CHARS_MAX {
-            return false;
-        }
-        if let Some(known) = self.missing.iter().position(|missing| missing.id == id) {
+        let again_after = match &key {
+            WantedKey::Unknown(id) if id.chars().count() > ID_CHARS_MAX => return false,
+            WantedKey::Unknown(_) => ASK_AGAIN_AFTER,
+            WantedKey::Replaced => REPLACED_AGAIN_AFTER,
+        };
+        if let Some(known) = self.missing.iter().position(|missing| missing.key == key) {
             let missing = &self.missing[known];
             if self.is_open(missing) {
                 return true;
             }
-            if now.saturating_since(missing.asked) < ASK_AGAIN_AFTER {
+            if now.saturating_since(missing.asked) < again_after {
                 return false;
             }
             self.missing.remove(known);
@@ -99,10 +114,7 @@ impl RefreshPlan {
         if self.missing.len() == MISSING_MAX {
             self.missing.pop_front();
         }
-        self.missing.push_back(Missing {
-            id: id.to_owned(),
-            asked: now,
-        });
+        self.missing.push_back(Missing { key, asked: now });
         self.read_soon();
         true
     }
@@ -129,6 +141,10 @@ mod tests {
 
     fn at(ms: u64) -> Instant {
         Instant::default() + Duration::from_millis(ms)
+    }
+
+    fn unknown(id: &str) -> WantedKey {
+        WantedKey::Unknown(id.to_owned())
     }
 
     fn read(plan: &mut RefreshPlan, ms: u64, is_successful: bool) {
@@ -159,26 +175,39 @@ mod tests {
     #[test]
     fn an_unknown_key_causes_one_early_reading() {
         let mut plan = RefreshPlan::new(at(0), PACE);
-        assert!(plan.ask_for(at(0), "a"), "the first reading will tell");
+        assert!(plan.ask_for(at(0), unknown("a")), "the first reading will tell");
         read(&mut plan, 0, true);
-        assert!(plan.ask_for(at(500), "a") && plan.ask_for(at(600), "a"));
+        assert!(plan.ask_for(at(500), unknown("a")) && plan.ask_for(at(600), unknown("a")));
         assert_eq!(plan.next(), at(1000), "not at once after another one");
         plan.begin(at(1000));
-        assert!(plan.ask_for(at(1001), "a"));
+        assert!(plan.ask_for(at(1001), unknown("a")));
         plan.end(at(1002), true);
         assert_eq!(plan.next(), at(1002) + PACE.refresh);
-        assert!(!plan.ask_for(at(60_000), "a"), "it was not there");
-        assert!(plan.ask_for(at(60_500), "a"), "it may be there by now");
+        assert!(!plan.ask_for(at(60_000), unknown("a")), "it was not there");
+        assert!(plan.ask_for(at(60_500), unknown("a")), "it may be there by now");
         assert_eq!(plan.next(), at(2000));
+    }
+
+    /// Breaks in production: nobody authenticates for an hour after a new key with the old id, or forged tokens flood the issuer.
+    #[test]
+    fn wrong_signatures_share_one_early_reading() {
+        let mut plan = RefreshPlan::new(at(0), PACE);
+        read(&mut plan, 0, true);
+        assert!(plan.ask_for(at(2000), WantedKey::Replaced));
+        assert_eq!(plan.next(), at(1000));
+        read(&mut plan, 2000, true);
+        assert!(!plan.ask_for(at(11_999), WantedKey::Replaced));
+        assert_eq!(plan.next(), at(2000) + PACE.refresh);
+        assert!(plan.ask_for(at(12_000), WantedKey::Replaced));
     }
 
     #[test]
     fn strangers_cannot_fill_the_memory() {
         let mut plan = RefreshPlan::new(at(0), PACE);
         read(&mut plan, 0, true);
-        assert!(!plan.ask_for(at(5000), &"x".repeat(1001)));
+        assert!(!plan.ask_for(at(5000), unknown(&"x".repeat(1001))));
         for id in 0..100 {
-            plan.ask_for(at(5000), &id.to_string());
+            plan.ask_for(at(5000), unknown(&id.to_string()));
         }
         assert_eq!(plan.missing.len(), MISSING_MAX);
     }
