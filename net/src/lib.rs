@@ -35,6 +35,7 @@ pub mod frame_receiver;
 mod golden_tests;
 pub mod header;
 pub mod http;
+mod java_pattern;
 pub mod jwt;
 pub mod lag;
 pub mod listener;

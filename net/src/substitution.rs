@@ -1,11 +1,13 @@
-//! Java's regular expressions, in the rules that make principals of names.
+//! Java's replacements, in the rules that make principals of names.
 
 use regex::{Captures, Regex};
+
+use crate::java_pattern::JavaPattern;
 
 /// Replaces what a pattern matches, as in Java's `Matcher`.
 #[derive(Clone, Debug)]
 pub(crate) struct Substitution {
-    pattern: Regex,
+    pattern: JavaPattern,
     replacement: Vec<Piece>,
 }
 
@@ -42,33 +44,36 @@ impl Case {
     }
 }
 
-/// Compiles a pattern that matches only whole texts.
-pub(crate) fn whole(pattern: &str) -> Result<Regex, regex::Error> {
-    Regex::new(&format!(r"\A(?:{pattern})\z"))
-}
-
 impl Substitution {
-    pub fn new(pattern: &str, replacement: &str) -> Result<Substitution, regex::Error> {
-        let pattern = Regex::new(pattern)?;
-        let replacement = pieces(replacement, pattern.captures_len() - 1);
-        Ok(Substitution { pattern, replacement })
+    /// `None`: the pattern or the replacement is invalid, or not supported.
+    pub fn new(pattern: &str, replacement: &str) -> Option<Substitution> {
+        let pattern = JavaPattern::new(pattern)?;
+        let replacement = pieces(replacement, pattern.anywhere())?;
+        Some(Substitution { pattern, replacement })
     }
 
-    pub fn replace_first(&self, text: &str) -> String {
+    pub fn pattern(&self) -> &JavaPattern {
+        &self.pattern
+    }
+
+    pub fn replace_first(&self, text: &str) -> Option<String> {
         self.replace(text, 1)
     }
 
-    pub fn replace_all(&self, text: &str) -> String {
+    pub fn replace_all(&self, text: &str) -> Option<String> {
         self.replace(text, usize::MAX)
     }
 
-    /// Replaces as Java does: an empty match may follow directly after another one.
-    fn replace(&self, text: &str, count_max: usize) -> String {
+    /// Replaces as Java does: an empty match may follow directly after another one. `None`: Java's result might differ.
+    fn replace(&self, text: &str, count_max: usize) -> Option<String> {
+        if !self.pattern.is_exact_for(text) {
+            return None;
+        }
         let mut replaced = String::new();
         let (mut copied, mut from, mut count) = (0, 0, 0);
         while count < count_max
             && from <= text.len()
-            && let Some(groups) = self.pattern.captures_at(text, from)
+            && let Some(groups) = self.pattern.anywhere().captures_at(text, from)
             && let Some(found) = groups.get(0)
         {
             replaced.push_str(&text[copied..found.start()]);
@@ -81,41 +86,55 @@ impl Substitution {
             count += 1;
         }
         replaced.push_str(&text[copied..]);
-        replaced
+        Some(replaced)
     }
 }
 
-/// Java's form of a replacement: `$1` is a group if the pattern has it, and `\` takes the meaning from a character.
-fn pieces(text: &str, groups: usize) -> Vec<Piece> {
+/// Java's form of a replacement: `$1` and `${name}` are groups, and `\` takes the meaning from a character. `None`: Kafka would
+/// fail for some or all of the names that the rule matches.
+fn pieces(text: &str, pattern: &Regex) -> Option<Vec<Piece>> {
     let mut pieces = Vec::new();
     let mut plain = String::new();
     let mut chars = text.chars().peekable();
+    let groups = pattern.captures_len();
     while let Some(char) = chars.next() {
         match char {
-            '\\' => plain.extend(chars.next()),
+            '\\' => {
+                let escaped = chars.next()?;
+                // Kafka puts a second backslash before `\$9`, which makes it a missing group.
+                if escaped == '$' && chars.peek().is_some_and(char::is_ascii_digit) {
+                    return None;
+                }
+                plain.push(escaped);
+            }
             '$' => {
-                let mut group = None;
-                while let Some(digit) = chars.peek().and_then(|char| char.to_digit(10)) {
-                    let longer = group.unwrap_or(0) * 10 + digit as usize;
-                    if longer > groups {
-                        break; // the digit is text
+                let group = if chars.next_if_eq(&'{').is_some() {
+                    let name: String = std::iter::from_fn(|| chars.next_if(|char| *char != '}')).collect();
+                    chars.next()?;
+                    let mut names = pattern.capture_names();
+                    names.position(|known| known == Some(name.as_str()))?
+                } else {
+                    let mut group = chars.next()?.to_digit(10)? as usize;
+                    // A further digit is text if there is no such group.
+                    while let Some(digit) = chars.peek().and_then(|char| char.to_digit(10))
+                        && group * 10 + (digit as usize) < groups
+                    {
+                        group = group * 10 + digit as usize;
+                        chars.next();
                     }
-                    group = Some(longer);
-                    chars.next();
+                    group
+                };
+                if group >= groups {
+                    return None;
                 }
-                match group {
-                    Some(group) => {
-                        pieces.push(Piece::Text(std::mem::take(&mut plain)));
-                        pieces.push(Piece::Group(group));
-                    }
-                    None => plain.push('$'),
-                }
+                pieces.push(Piece::Text(std::mem::take(&mut plain)));
+                pieces.push(Piece::Group(group));
             }
             char => plain.push(char),
         }
     }
     pieces.push(Piece::Text(plain));
-    pieces
+    Some(pieces)
 }
 
 fn expand(replacement: &[Piece], groups: &Captures<'_>, to: &mut String) {

@@ -1,8 +1,8 @@
 //! `ssl.principal.mapping.rules`: from the name in a certificate to the name of a principal.
 
-use regex::Regex;
+use config::java_trim;
 
-use crate::substitution::{Case, Substitution, whole};
+use crate::substitution::{Case, Substitution};
 
 /// The first rule that matches the whole name decides.
 #[derive(Clone, Debug)]
@@ -13,8 +13,6 @@ enum Rule {
     /// The name stays as it is.
     Default,
     Replace {
-        /// Matches only if the pattern matches the whole name.
-        whole: Regex,
         substitution: Substitution,
         case: Case,
     },
@@ -25,7 +23,7 @@ pub enum PrincipalRulesError {
     #[error("`{0}` is not DEFAULT, and not RULE:pattern/replacement/ with an optional L or U")]
     NoRule(String),
     #[error(
-        "the pattern `{0}` is invalid, or it has a look-around or back reference, which are not supported"
+        "the pattern `{0}` or its replacement is invalid, or not supported: look-around, back references, possessive quantifiers and missing groups are rejected"
     )]
     Pattern(String),
 }
@@ -40,13 +38,13 @@ impl PrincipalRules {
     /// Commas separate rules, and may also be in them.
     pub fn parse(text: &str) -> Result<PrincipalRules, PrincipalRulesError> {
         let mut rules = Vec::new();
-        let mut rest = text.trim();
+        let mut rest = java_trim(text);
         while !rest.is_empty() {
             let (rule, after) = Rule::parse(rest)?;
             rules.extend(rule);
-            let after = after.trim_start();
+            let after = after.trim_ascii_start();
             rest = match after.strip_prefix(',') {
-                Some(next) => next.trim_start(),
+                Some(next) => next.trim_ascii_start(),
                 None if after.is_empty() => after,
                 None => return Err(PrincipalRulesError::NoRule(rest.to_owned())),
             };
@@ -56,7 +54,17 @@ impl PrincipalRules {
 
     /// `None`: the client may not authenticate.
     pub fn apply(&self, subject: &str) -> Option<String> {
-        self.0.iter().find_map(|rule| rule.apply(subject))
+        for rule in &self.0 {
+            match rule {
+                Rule::Default => return Some(subject.to_owned()),
+                Rule::Replace { substitution, case } => {
+                    if substitution.pattern().matches(subject)? {
+                        return Some(case.apply(substitution.replace_all(subject)?));
+                    }
+                }
+            }
+        }
+        None
     }
 }
 
@@ -78,26 +86,12 @@ impl Rule {
         let (replacement, rest) = split_at_slash(rest).ok_or_else(error)?;
         let letters = usize::from(rest.starts_with(['L', 'U']));
         let (case, rest) = rest.split_at(letters);
-        let invalid = |_| PrincipalRulesError::Pattern(pattern.to_owned());
+        let invalid = || PrincipalRulesError::Pattern(pattern.to_owned());
         let rule = Rule::Replace {
-            whole: whole(pattern).map_err(invalid)?,
-            substitution: Substitution::new(pattern, replacement).map_err(invalid)?,
+            substitution: Substitution::new(pattern, replacement).ok_or_else(invalid)?,
             case: Case::of(Some(case)),
         };
         Ok((Some(rule), rest))
-    }
-
-    fn apply(&self, subject: &str) -> Option<String> {
-        match self {
-            Rule::Default => Some(subject.to_owned()),
-            Rule::Replace {
-                whole,
-                substitution,
-                case,
-            } => whole
-                .is_match(subject)
-                .then(|| case.apply(substitution.replace_all(subject))),
-        }
     }
 }
 
@@ -128,7 +122,7 @@ mod tests {
                 "RULE:^CN=(.*?),OU=Ops.*$/$1/, RULE:^CN=(.*?),OU=(.*?),.*$/$1@$2/U ,DEFAULT",
                 Some("ALICE@ENG"),
             ),
-            ("RULE:CN=(.*?),.*\\/x/\\/$1$2\\$/", Some("/Alice$2$")),
+            ("RULE:CN=(.*?),.*\\/x/\\/$12\\$/", Some("/Alice2$")),
             ("RULE:Alice/x/,DEFAULT", Some(ALICE)),
             ("RULE:.*/x/", Some("xx")),
             ("RULE:^CN=bob$/$0/", None),
@@ -153,7 +147,7 @@ mod tests {
                 "{rules}"
             );
         }
-        for rules in ["RULE:(a/b/", "RULE:(?!a)b/c/", r"RULE:(a)\1/b/"] {
+        for rules in ["RULE:(a/b/", "RULE:(?!a)b/c/", r"RULE:(a)\1/b/", "RULE:(a)/$2/"] {
             assert!(
                 matches!(PrincipalRules::parse(rules), Err(PrincipalRulesError::Pattern(_))),
                 "{rules}"

@@ -5,7 +5,8 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-use crate::substitution::{Case, Substitution, whole};
+use crate::java_pattern::JavaPattern;
+use crate::substitution::{Case, Substitution};
 
 /// The first rule that matches decides.
 #[derive(Clone, Debug)]
@@ -26,7 +27,7 @@ struct Format {
     /// Principals with another number of components do not match.
     components: usize,
     pieces: Vec<Piece>,
-    pattern: Option<Regex>,
+    pattern: Option<JavaPattern>,
     substitution: Option<(Substitution, Repeat)>,
     case: Case,
 }
@@ -53,7 +54,7 @@ pub enum PrincipalToLocalError {
     #[error("`{0}`: the text in brackets names a component that such principals do not have")]
     NoComponent(String),
     #[error(
-        "`{0}`: a pattern is invalid, or it has a look-around or back reference, which are not supported"
+        "`{0}`: a pattern or the replacement is invalid, or not supported: look-around, back references, possessive quantifiers and missing groups are rejected"
     )]
     Pattern(String),
 }
@@ -86,11 +87,25 @@ impl PrincipalToLocal {
         if parts.len() > 3 || realm.contains(['/', '@']) || principal.contains('\\') {
             return None;
         }
-        let found = self.rules.iter().find_map(|rule| match rule {
-            Rule::Default => (realm == self.default_realm).then(|| parts[1].to_owned()),
-            Rule::Format(format) => format.apply(&parts),
-        });
+        let found = self.first_match(&parts);
         found.filter(|name| !name.is_empty() && !name.contains(['/', '@']))
+    }
+
+    /// `parts` are the realm and the components.
+    fn first_match(&self, parts: &[&str]) -> Option<String> {
+        for rule in &self.rules {
+            match rule {
+                Rule::Default if parts[0] == self.default_realm => return Some(parts[1].to_owned()),
+                Rule::Format(format) if format.components == parts.len() - 1 => {
+                    let name = format.joined(parts);
+                    if format.matches(&name)? {
+                        return format.substituted(name);
+                    }
+                }
+                Rule::Default | Rule::Format(_) => {}
+            }
+        }
+        None
     }
 }
 
@@ -100,20 +115,21 @@ impl Rule {
             return Ok(Rule::Default);
         }
         let error = || PrincipalToLocalError::NoRule(rule.to_owned());
-        let invalid = |_| PrincipalToLocalError::Pattern(rule.to_owned());
+        let invalid = || PrincipalToLocalError::Pattern(rule.to_owned());
         let parts = RULE.captures(rule).ok_or_else(error)?;
         let part = |group| parts.get(group).map(|part| part.as_str());
         let components = part(1).and_then(|number| number.parse().ok()).ok_or_else(error)?;
-        let substitution = part(4).map(|from| Substitution::new(from, part(5).unwrap_or_default()));
+        let substitution =
+            part(4).map(|from| Substitution::new(from, part(5).unwrap_or_default()).ok_or_else(invalid));
+        let pattern = part(3).map(|pattern| JavaPattern::new(pattern).ok_or_else(invalid));
         let repeat = part(6).map_or(Repeat::First, |_| Repeat::All);
         Ok(Rule::Format(Box::new(Format {
             components,
             pieces: pieces(part(2).unwrap_or_default(), components)
                 .ok_or_else(|| PrincipalToLocalError::NoComponent(rule.to_owned()))?,
-            pattern: part(3).map(whole).transpose().map_err(invalid)?,
+            pattern: pattern.transpose()?,
             substitution: substitution
-                .transpose()
-                .map_err(invalid)?
+                .transpose()?
                 .map(|substitution| (substitution, repeat)),
             case: Case::of(part(7)),
         })))
@@ -134,26 +150,24 @@ fn pieces(format: &str, components: usize) -> Option<Vec<Piece>> {
 }
 
 impl Format {
-    fn apply(&self, parts: &[&str]) -> Option<String> {
-        if parts.len() != self.components.saturating_add(1) {
-            return None;
-        }
+    fn joined(&self, parts: &[&str]) -> String {
         let pieces = self.pieces.iter().map(|piece| match piece {
             Piece::Text(text) => text,
             Piece::Part(part) => parts[*part],
         });
-        let name: String = pieces.collect();
-        if self
-            .pattern
-            .as_ref()
-            .is_some_and(|pattern| !pattern.is_match(&name))
-        {
-            return None;
-        }
+        pieces.collect()
+    }
+
+    fn matches(&self, name: &str) -> Option<bool> {
+        let pattern = self.pattern.as_ref();
+        pattern.map_or(Some(true), |pattern| pattern.matches(name))
+    }
+
+    fn substituted(&self, name: String) -> Option<String> {
         let name = match &self.substitution {
             None => name,
-            Some((substitution, Repeat::First)) => substitution.replace_first(&name),
-            Some((substitution, Repeat::All)) => substitution.replace_all(&name),
+            Some((substitution, Repeat::First)) => substitution.replace_first(&name)?,
+            Some((substitution, Repeat::All)) => substitution.replace_all(&name)?,
         };
         Some(self.case.apply(name))
     }
