@@ -82,17 +82,23 @@ def tool(t, cluster, addresses):
 
 
 def users(t, cluster, addresses):
-    with t.case("a deleted user logs in nowhere"):
+    with t.case("a deleted user logs in nowhere, and a new user of that name has none of its tokens"):
         command([RINGLOG, "user", "create", "dave", "--bootstrap", cluster.bootstrap], input=b"dave")
         dave = properties(cluster[1], "dave", "SCRAM-SHA-512", "scram.ScramLoginModule", 'username="dave" password="dave"')
 
-        def logins():
-            listings = [[RINGLOG, "topic", "list", "--bootstrap", address, "--command-config", dave] for address in addresses]
+        def logins(file=dave):
+            listings = [[RINGLOG, "topic", "list", "--bootstrap", address, "--command-config", file] for address in addresses]
             return [command(listing, check=False) for listing in listings]
 
         wait_until(lambda: all(code == 0 for code, _, _ in logins()), "the user to log in at each broker")
+        job = cluster[1].home / "job-of-dave.properties"
+        command([RINGLOG, "token", "create", "--output", job, "--bootstrap", addresses[0], "--command-config", dave])
+        wait_until(lambda: all(code == 0 for code, _, _ in logins(job)), "the token to log in at each broker")
         command([RINGLOG, "user", "delete", "dave", "--bootstrap", cluster.bootstrap])
         wait_until(lambda: all("invalid credentials" in said for _, _, said in logins()), "a refused login at each broker")
+        command([RINGLOG, "user", "create", "dave", "--bootstrap", cluster.bootstrap], input=b"dave")
+        wait_until(lambda: all(code == 0 for code, _, _ in logins()), "the new user to log in at each broker")
+        assert all("invalid credentials" in said for _, _, said in logins(job))
 
     with t.case("a broker that is not the controller denies a change, and names the user"):
         follower = cluster.others(cluster.controller())[0]

@@ -8,7 +8,7 @@ use api::request::{Call, Outcome};
 use kafka_protocol::messages::{CreateDelegationTokenRequest, CreateDelegationTokenResponse};
 use metadata::controller::{CreateDelegationToken, DelegationTokenState};
 use shard::Shard;
-use types::{AclOperation, ErrorCode, Principal, ResourceType};
+use types::{AclOperation, ErrorCode, Principal, ResourceType, SaslMechanism};
 
 use crate::handling::token_requests::{
     NO_TIME, REQUESTER_SINCE, change_token, check_authentication, token_key,
@@ -79,11 +79,14 @@ fn check(
         let renewer = user(&renewer.principal_type, &renewer.principal_name);
         Ok(renewer.ok_or(ErrorCode::InvalidPrincipalType)?.to_string())
     });
+    let session = call.request.connection.session.borrow();
+    let mechanism = session.as_ref().map(|session| session.mechanism());
     Ok(CreateDelegationToken {
         owner: owner.to_string(),
         requester: requester.to_string(),
         renewers: renewers.collect::<Result<_, ErrorCode>>()?,
         lifetime_max_ms: request.max_lifetime_ms,
+        is_from_scram_user: matches!(mechanism, Some(SaslMechanism::Scram(_))),
     })
 }
 

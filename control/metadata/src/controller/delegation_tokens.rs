@@ -1,6 +1,8 @@
-//! CreateDelegationToken, RenewDelegationToken, ExpireDelegationToken (KIP-48), and the removal of expired tokens.
+//! CreateDelegationToken, RenewDelegationToken, ExpireDelegationToken (KIP-48), and the removal of tokens that have ended.
 
-use types::{ErrorCode, Timestamp, UuidText};
+use std::collections::BTreeSet;
+
+use types::{ErrorCode, Principal, ScramHash, Timestamp, UuidText};
 
 use super::decider::{Context, Controller, Decision};
 use super::error::ApiError;
@@ -34,6 +36,10 @@ impl Controller {
         image: &ClusterImage,
     ) -> Result<Decision, ApiError> {
         self.key_of_tokens(image)?;
+        // The requester's broker may not know of the deletion yet, and this token would outlive it.
+        if request.is_from_scram_user && !is_scram_user(&request.requester, image) {
+            return Err(ApiError::of(ErrorCode::DelegationTokenRequestNotAllowed));
+        }
         let names = [&request.owner, &request.requester]
             .into_iter()
             .chain(&request.renewers);
@@ -158,6 +164,24 @@ impl Controller {
         let found = context.token_index.find(key, image.delegation_tokens(), digest);
         found.ok_or_else(|| ApiError::of(ErrorCode::DelegationTokenNotFound))
     }
+}
+
+/// The records that remove the tokens of deleted users. A user who has created a token for somebody else knows its secret, too.
+pub(super) fn remove_tokens_of(principals: &BTreeSet<String>, image: &ClusterImage) -> Vec<Record> {
+    if principals.is_empty() {
+        return Vec::new();
+    }
+    let tokens = image.delegation_tokens().iter();
+    let ended =
+        tokens.filter(|token| principals.contains(&token.owner) || principals.contains(&token.requester));
+    ended.map(removal).collect()
+}
+
+fn is_scram_user(principal: &str, image: &ClusterImage) -> bool {
+    Principal::parse(principal).is_ok_and(|user| {
+        let mut hashes = ScramHash::ALL.into_iter();
+        hashes.any(|hash| image.scram_credential(user.name(), hash).is_some())
+    })
 }
 
 fn check_renewer(token: &DelegationTokenRecord, principal: &str) -> Result<(), ApiError> {

@@ -402,6 +402,9 @@ pub struct CreateDelegationToken {
     pub renewers: Vec<String>,
     /// 0 or less: the longest that the cluster allows.
     pub lifetime_max_ms: i64,
+    /// The requester has authenticated with a password of SCRAM, so the token needs that user to exist.
+    #[serde(default)]
+    pub is_from_scram_user: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

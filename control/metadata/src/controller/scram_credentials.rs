@@ -1,11 +1,12 @@
 //! AlterUserScramCredentials (KIP-554): one result for each user, and all changes of a user or none.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 
-use types::{ErrorCode, ScramHash};
+use types::{ErrorCode, Principal, ScramHash};
 
 use super::decider::{Controller, Decision};
+use super::delegation_tokens::remove_tokens_of;
 use super::error::ApiError;
 use super::request::{AlterUserScramCredentials, ScramCredentialChange};
 use super::response::{NamedResult, Response};
@@ -42,7 +43,12 @@ impl Controller {
             };
             *user = Err(error);
         }
-        let mut records = Vec::new();
+        let deleted = users.iter().filter(|(name, decided)| {
+            let decided = decided.as_ref();
+            decided.is_ok_and(|records| leaves_no_credential(name, records, image))
+        });
+        let deleted = BTreeSet::from_iter(deleted.map(|(name, _)| Principal::user(name).to_string()));
+        let mut records = remove_tokens_of(&deleted, image);
         let results = users.into_iter().map(|(name, decided)| NamedResult {
             name,
             result: decided.map(|decided| records.extend(decided.into_values())),
@@ -50,6 +56,16 @@ impl Controller {
         let response = Response::AlterUserScramCredentials(results.collect());
         Decision { response, records }
     }
+}
+
+/// Whether these records, by mechanism, delete the user. A new password, or the removal of one of two mechanisms, does not.
+fn leaves_no_credential(name: &str, records: &BTreeMap<i8, Record>, image: &ClusterImage) -> bool {
+    ScramHash::ALL
+        .into_iter()
+        .all(|hash| match records.get(&hash.code()) {
+            Some(record) => matches!(record, Record::RemoveUserScramCredential(_)),
+            None => image.scram_credential(name, hash).is_none(),
+        })
 }
 
 fn decide(name: &str, change: ScramCredentialChange, image: &ClusterImage) -> Result<Record, ApiError> {

@@ -40,6 +40,7 @@ impl Cluster {
             requester: "User:admin".to_owned(),
             renewers: vec![BOB.to_owned()],
             lifetime_max_ms,
+            is_from_scram_user: false,
         }))
     }
 
@@ -74,6 +75,50 @@ impl Cluster {
     }
 }
 
+/// Breaks in production: a dismissed user authenticates for another week, or a new password stops the user's jobs.
+#[test]
+fn tokens_end_with_the_last_credential_of_their_owner_or_requester() {
+    let set = |mechanism| ScramCredentialChange::Set {
+        mechanism,
+        iterations: 4096,
+        salt: vec![1],
+        stored_key: vec![2],
+        server_key: vec![3],
+    };
+    let delete = |mechanism| ScramCredentialChange::Delete { mechanism };
+    for user in ["alice", "admin", "bob"] {
+        let mut cluster = Cluster::with_tokens(PROPERTIES);
+        cluster.create_token(-1).unwrap();
+        for (changes, is_kept) in [
+            (vec![delete(1)], true), // fails
+            (vec![set(1), set(2)], true),
+            (vec![set(1)], true),
+            (vec![delete(1)], true),
+            (vec![delete(2), set(1)], true),
+            (vec![delete(1)], user == "bob"),
+            (vec![set(1)], user == "bob"),
+        ] {
+            let changes = Vec::from_iter(changes.into_iter().map(|change| (user.to_owned(), change)));
+            let request = Request::AlterUserScramCredentials(AlterUserScramCredentials { changes });
+            cluster.call(request).unwrap();
+            assert_eq!(
+                cluster.image.delegation_tokens().len(),
+                usize::from(is_kept),
+                "{user}"
+            );
+        }
+        let request = Request::CreateDelegationToken(CreateDelegationToken {
+            owner: ALICE.to_owned(),
+            requester: ALICE.to_owned(),
+            renewers: Vec::new(),
+            lifetime_max_ms: -1,
+            is_from_scram_user: true,
+        });
+        let refusal = (user != "alice").then_some(ErrorCode::DelegationTokenRequestNotAllowed);
+        assert_eq!(cluster.token(request).err(), refusal);
+    }
+}
+
 /// Breaks in production: one user fills the memory of all brokers, and Kafka cannot read the metadata any more.
 #[test]
 fn the_names_in_a_token_are_limited() {
@@ -88,6 +133,7 @@ fn the_names_in_a_token_are_limited() {
             requester: ALICE.to_owned(),
             renewers,
             lifetime_max_ms: -1,
+            is_from_scram_user: false,
         });
         assert_eq!(cluster.token(request).err(), expected);
     }
