@@ -53,7 +53,8 @@ def certify(made, name, authority, key, digest="-sha256", days="30"):
     """Writes NAME-both.pem with a new key of this curve, or of this option of `openssl req -newkey`. Returns its path."""
     new_key = ["-newkey", key] if ":" in key else ["-newkey", "ec", "-pkeyopt", f"ec_paramgen_curve:{key}"]
     made.run("openssl", "req", "-new", *new_key, "-nodes", "-keyout", f"{name}.key", "-subj", f"/CN={name}", "-out", f"{name}.csr")
-    signer = ["-CA", f"{authority}.pem", "-CAkey", f"{authority}.key"] if authority else ["-key", f"{name}.key"]
+    signer = ["-CA", f"{authority}.pem", "-CAkey", f"{authority}.key"] if authority else ["-key", f"{name}.key", "-extfile", "ca.ext"]
+    (made.folder / "ca.ext").write_text("basicConstraints=CA:TRUE\n")
     made.run("openssl", "x509", "-req", "-in", f"{name}.csr", *signer, digest, "-days", days, "-out", f"{name}.pem")
     both = made.folder / f"{name}-both.pem"
     both.write_text((made.folder / f"{name}.key").read_text() + (made.folder / f"{name}.pem").read_text())
