@@ -49,7 +49,8 @@ pub(super) fn answer_act_as(shard: &Shard, request: &Request) -> Reply {
     if actor.principal() == Principal::anonymous()
         && AuthenticationTable::of(&shard.node)
             .entrances()
-            .requires_authentication
+            .protection
+            .is_authenticated
     {
         return Verdict::NeedsAuthentication.frame(header.correlation_id).into();
     }

@@ -47,7 +47,8 @@ impl Broker for LocalBroker {
     fn requires_authentication(&self) -> bool {
         AuthenticationTable::of(&self.node)
             .entrances()
-            .requires_authentication
+            .protection
+            .is_authenticated
     }
 
     fn passwords(&self, browser: &Browser) -> Passwords {

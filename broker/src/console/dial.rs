@@ -51,8 +51,11 @@ pub async fn other(node: &Node, endpoint: &Endpoint, actor: &Actor) -> io::Resul
         },
     };
     // An ordinary connection has this broker's address and certificate. They grant nothing only where nobody is told apart.
-    let is_open_to_all =
-        node.authorizer.is_none() && !AuthenticationTable::of(node).entrances().requires_authentication;
+    let is_open_to_all = node.authorizer.is_none()
+        && !AuthenticationTable::of(node)
+            .entrances()
+            .protection
+            .is_authenticated;
     match is_open_to_all && actor.principal() == Principal::anonymous() {
         true => node.connector.connect_unproven(endpoint).await,
         false => Err(refusal(obstacle)),

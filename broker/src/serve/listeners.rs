@@ -281,7 +281,6 @@ impl OpenListeners {
         let mut protection = node.config.protection_with(&self.settings);
         protection.is_authenticated |= self.lacks_security;
         Entrances {
-            requires_authentication: protection.is_authenticated,
             protection,
             open: self.open.values().map(entrance).collect(),
         }

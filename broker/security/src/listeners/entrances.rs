@@ -10,8 +10,6 @@ use super::ListenerAuthentication;
 
 #[derive(Debug)]
 pub struct Entrances {
-    /// A listener requires authentication, or offers it and authorization depends on it.
-    pub requires_authentication: bool,
     /// The protection with the listeners as they are now.
     pub protection: Protection,
     pub open: Vec<Entrance>,
@@ -29,7 +27,6 @@ pub struct Entrance {
 impl Default for Entrances {
     fn default() -> Entrances {
         Entrances {
-            requires_authentication: true,
             protection: Protection {
                 is_encrypted: true,
                 is_authenticated: true,
