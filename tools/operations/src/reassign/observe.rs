@@ -23,6 +23,8 @@ pub struct Observed {
     pub free_bytes: BTreeMap<i32, u64>,
     /// `Off` also without a balancer.
     pub mode: BalanceMode,
+    /// The moving partitions that only gain replicas.
+    pub growing: BTreeSet<(String, i32)>,
 }
 
 /// The log directories of one broker.
@@ -49,7 +51,7 @@ pub async fn layout(
     {
         return Err(Error::Usage(format!("topic {missing} does not exist")));
     }
-    let moving: BTreeSet<(String, i32)> = ongoing(cluster, None).await?.into_keys().lean_collect();
+    let moving = ongoing(cluster, None).await?;
     let disks = stored(cluster, drained).await?;
     let before = largest(&disks);
     let began = reactor::now();
@@ -86,7 +88,7 @@ pub async fn layout(
             let bytes = after.get(&key).copied().unwrap_or(0);
             // retention and compaction shrink logs, which is no traffic
             let grown = bytes.saturating_sub(before.get(&key).copied().unwrap_or(bytes));
-            let mobility = match (is_asked && !moving.contains(&key), is_healthy(partition)) {
+            let mobility = match (is_asked && !moving.contains_key(&key), is_healthy(partition)) {
                 (false, _) => Mobility::Fixed,
                 (true, false) => Mobility::IfNeeded,
                 (true, true) => Mobility::Any,
@@ -111,7 +113,9 @@ pub async fn layout(
     let free_bytes = disks
         .iter()
         .filter_map(|(id, stored)| Some((*id, stored.free_bytes?)));
+    let growing = moving.into_iter().filter(|(_, found)| found.removing.is_empty());
     Ok(Observed {
+        growing: growing.map(|(key, _)| key).lean_collect(),
         layout: Layout { brokers, partitions },
         free_bytes: free_bytes.lean_collect(),
         mode: status.settings.mode,

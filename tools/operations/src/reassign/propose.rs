@@ -48,6 +48,7 @@ impl Propose {
                 layout,
                 free_bytes,
                 mode,
+                ..
             },
             plan,
         ) = match &self.from {
@@ -85,13 +86,20 @@ impl Propose {
     }
 
     async fn plan(&self, cluster: &Cluster) -> Result<(Observed, Plan), Error> {
-        let observed = observe::layout(
+        let mut observed = observe::layout(
             cluster,
             &self.topic,
             &self.drain,
             Duration::from_secs(self.sample),
         )
         .await?;
+        // The balancer starts to grow topics as soon as a broker arrives. A new factor continues from the target of such a move.
+        for found in &mut observed.layout.partitions {
+            let is_resized = self.replication_factor.is_some() && self.topic.contains(&found.topic);
+            if is_resized && observed.growing.contains(&(found.topic.clone(), found.index)) {
+                found.mobility = Mobility::IfNeeded;
+            }
+        }
         let goal = Goal {
             drained: self.drained(cluster, &observed.layout).await?,
             replication_factor: self.checked_factor(&observed.layout)?,
