@@ -25,8 +25,6 @@ x-environment: &environment
   KAFKA_LISTENERS: CONTAINERS://:19092,HOST://:9092,CONTROLLER://:19093
   KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: CONTAINERS:PLAINTEXT,HOST:PLAINTEXT,CONTROLLER:PLAINTEXT
   KAFKA_INTER_BROKER_LISTENER_NAME: CONTAINERS
-  KAFKA_DEFAULT_REPLICATION_FACTOR: 3
-  KAFKA_MIN_INSYNC_REPLICAS: 2
   # The browser is outside the container. The consoles need no authentication, so their ports are published on loopback only.
   KAFKA_RINGLOG_CONSOLE_REMOTE_OPEN: "true"
   # true: other containers have a schema registry at http://ringlog-1:8081. For this machine, add "127.0.0.1:8081:8081" to its ports.

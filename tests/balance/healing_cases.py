@@ -125,7 +125,7 @@ def two_of_seven(scene):
 
 def internal_topics(scene):
     """a cluster that began with one broker gets three replicas of its internal topics, and their min.insync.replicas"""
-    admin, topics = scene.cluster(1, {MODE: "heal"}), ["__consumer_offsets", "__transaction_state"]
+    admin, topics = scene.cluster(1), ["__consumer_offsets", "__transaction_state"]
     traffic, client = scene.traffic(["1"]), scene.enter_context(Librdkafka(admin.bootstrap))
     admin.create("ledger", ["1"])
     client.begin("bank", "ledger", ["open"])

@@ -28,7 +28,8 @@ SETTINGS = STEADY | shards(1) | {
     "ringlog.journal.file.bytes": 4 * MIB, "ringlog.journal.file.count": 2, "ringlog.watchdog.enable": "false",
     "log.segment.delete.delay.ms": 0, "replica.fetch.backoff.ms": 100, "leader.imbalance.check.interval.seconds": 1,
     "auto.create.topics.enable": "false", "offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 3,
-    "share.coordinator.state.topic.num.partitions": 3}
+    "share.coordinator.state.topic.num.partitions": 3,
+    "min.insync.replicas": 1}  # groups must outlast two dead brokers; the topics of the cases have a minimum of their own
 
 
 def racks(names):

@@ -141,13 +141,15 @@ def first_group(t, cluster):
         cluster.await_in_sync("__consumer_offsets")
         assert metric(cluster[1], "internal_topics_short_of_replicas") == 0
 
-    with t.case("an internal topic with too few replicas is reported"):
+    with t.case("an internal topic with too few replicas is reported, and grows again unless it is excluded from the balancer"):
+        ringlog(cluster, "config", "set", "--topic", "__consumer_offsets", "ringlog.balance.exclude=true")
         reassign(cluster, "__consumer_offsets", [1, 2])
         wait_until(lambda: metric(cluster[2], "internal_topics_short_of_replicas") == 1, "the metric")
-        assert cluster[2].stop() == 0
-        cluster[2].start()
-        assert "an internal topic has too few replicas" in cluster[2].output(), cluster[2].tail()
-        reassign(cluster, "__consumer_offsets", [1, 2, 3])
+        # A new controller does not know that an operator has assigned the partition.
+        cluster.kill_all()
+        cluster.start_all()
+        ringlog(cluster, "config", "unset", "--topic", "__consumer_offsets", "ringlog.balance.exclude")
+        cluster.await_in_sync("__consumer_offsets")
         wait_until(lambda: metric(cluster[2], "internal_topics_short_of_replicas") == 0, "the metric")
 
 

@@ -170,8 +170,8 @@ def all_ids(registry):
 
 
 def with_logins(settings):
-    """Broker 1 is the only voter, so the others can both be down."""
-    cluster = three_brokers(STEADY | LOGINS | settings, voters=1)
+    """Broker 1 is the only voter, so the others can both be down. `_schemas` stays on those two."""
+    cluster = three_brokers(STEADY | LOGINS | {"offsets.topic.replication.factor": "2"} | settings, voters=1)
     for node in cluster.nodes:
         node.login_address = (node.host, free_port())
         node.settings["listeners"] = f"PLAINTEXT://{node.bootstrap},CLIENTS://{node.host}:{node.login_address[1]}"

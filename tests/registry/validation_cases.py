@@ -191,7 +191,7 @@ def restarts(t, broker, known):
 
 def on_three_brokers(t, cluster):
     # With one replica, two brokers have only their copies, and the registry has no leader while the third is down.
-    cluster.create_topic("_schemas", 1, 1, **{"cleanup.policy": "compact", "min.insync.replicas": "1"})
+    cluster.create_topic("_schemas", 1, 1, **{"cleanup.policy": "compact", "ringlog.balance.exclude": "true"})
     cluster.create_topic("foreign", 3, **VALUES)
     cluster.create_topic("values", 1, **VALUES)
     foreign_clients(t, "three brokers:", cluster.bootstrap, cluster.nodes)

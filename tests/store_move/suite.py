@@ -141,6 +141,7 @@ def of_single_broker(t, cleanup):
         cluster.start_all()
         reader.paste("grow")
         wait_until(lambda: cluster.ask("topic", "describe", "--under-replicated-partitions") == [], "all replicas to be in sync")
+        cluster.await_in_sync("__consumer_offsets", "__transaction_state")  # the balancer may have been first to add their replicas
         first.kill()
         wait_until(lambda: cluster.brokers() == {2, 3}, "the first broker to be fenced")
         cluster.run("topic", "create", "later", "--replication-factor", "2")

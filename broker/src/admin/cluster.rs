@@ -1,6 +1,6 @@
 //! Metrics of the cluster image and the control thread.
 
-use metadata::controller::InternalTopic;
+use metadata::controller::{InternalTopic, short_topics};
 use metadata::image::{ClusterImage, Impairment};
 use metadata::service::Elections;
 use node::metrics::Snapshot;
@@ -141,11 +141,13 @@ pub fn collect(shard: &Shard) -> Snapshot {
     let mut out = Snapshot::default();
     let image = shard.image();
     image_metrics(&image, shard.node.id, &mut out);
+    let short = short_topics(&shard.node.config, &image);
+    let short = short.filter(|name| InternalTopic::is_one(name) || *name == InternalTopic::SCHEMAS);
     out.gauge(
         "internal_topics_short_of_replicas",
         "Internal topics with fewer replicas than their properties and the number of brokers allow.",
         &[],
-        InternalTopic::short_of_replicas(&shard.node.config, &image).len() as f64,
+        short.count() as f64,
     );
     out
 }

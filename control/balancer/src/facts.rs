@@ -25,6 +25,16 @@ pub struct Facts {
 }
 
 impl Facts {
+    /// Whether a partition lacks wanted replicas for which the cluster may have brokers.
+    pub(crate) fn has_short_topics(&self) -> bool {
+        self.topics.iter().any(|topic| {
+            topic.wanted_replica_count.is_some_and(|wanted| {
+                let reachable = wanted.min(self.brokers.len());
+                topic.partitions.iter().any(|one| one.replicas.len() < reachable)
+            })
+        })
+    }
+
     pub(crate) fn broker(&self, id: i32) -> Option<&BrokerFacts> {
         let found = self.brokers.binary_search_by_key(&id, |broker| broker.id);
         found.ok().map(|at| &self.brokers[at])
@@ -109,7 +119,7 @@ pub struct TopicFacts {
     pub is_tiered: bool,
     /// `ringlog.leader.racks`, the best rack first.
     pub leader_racks: Vec<String>,
-    /// The configured replication factor of an internal topic.
+    /// The replication factor to which an internal, mirrored or restored topic grows.
     pub wanted_replica_count: Option<usize>,
     /// By ascending index.
     pub partitions: Vec<PartitionFacts>,

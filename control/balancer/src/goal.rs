@@ -37,7 +37,9 @@ pub struct BalancerGoals {
     pub disk_percent: u8,
     /// Relieves the file systems beyond `disk_percent`.
     pub relieves: bool,
-    /// Grows internal topics, and repairs racks.
+    /// Adds the replicas that partitions lack of their wanted number.
+    pub grows: bool,
+    /// Repairs racks.
     pub repairs: bool,
     /// Why the repair of racks has to wait.
     pub rack_delay: Option<Cause>,

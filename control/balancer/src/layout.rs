@@ -120,7 +120,7 @@ pub struct Partition {
     pub replica_reads_per_second: Vec<f64>,
     /// The racks that should lead, the best first.
     pub leader_racks: Vec<String>,
-    /// The replication factor to which an internal topic should grow.
+    /// The replication factor to which an internal, mirrored or restored topic grows.
     pub wanted_replica_count: Option<usize>,
     pub mobility: Mobility,
     /// Why it is [`Mobility::Fixed`], if an operator should know.

@@ -135,7 +135,7 @@ fn message(goal: BalanceGoal, cause: Cause, broker: Option<i32>) -> String {
         BalanceGoal::Heal => format!("Lost replicas of {name} cannot be replaced"),
         BalanceGoal::Decommission => format!("Replicas of {name} cannot move"),
         BalanceGoal::Disk => format!("A file system of {name} stays above ringlog.balance.disk.percent"),
-        BalanceGoal::ReplicationFactor => "Internal topics cannot get more replicas".to_owned(),
+        BalanceGoal::ReplicationFactor => "Topics cannot get more replicas".to_owned(),
         BalanceGoal::Racks => "Partitions cannot spread over more racks".to_owned(),
         BalanceGoal::Leaders | BalanceGoal::Load => "The load is not being balanced".to_owned(),
     };

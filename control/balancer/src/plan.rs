@@ -76,8 +76,10 @@ pub fn plan(layout: &Layout, goal: &Goal) -> Result<Plan, PlanError> {
     if balancer_goals.relieves {
         draft.relieve(balancer_goals.disk_percent);
     }
+    if balancer_goals.grows {
+        draft.grow_to_wanted();
+    }
     if balancer_goals.repairs {
-        draft.grow_internal_topics();
         draft.spread_over_racks(balancer_goals.rack_delay);
     }
     let (imbalances, rebalanced) = match goal.scope {

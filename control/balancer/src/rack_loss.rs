@@ -4,6 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use config::MinInsync;
+
 /// The racks of a cluster's brokers. A broker without a rack survives the loss of any.
 pub struct RackLoss<'a> {
     rack_of: BTreeMap<i32, &'a str>,
@@ -27,8 +29,10 @@ impl<'a> RackLoss<'a> {
     }
 
     /// The racks without which a partition would reject `acks=all`, although its replication factor allows the loss of a replica.
-    pub fn fatal_racks(&self, replicas: &[i32], min_insync_replicas: usize) -> BTreeSet<&'a str> {
-        let spare_count = replicas.len().saturating_sub(min_insync_replicas.max(1));
+    pub fn fatal_racks(&self, replicas: &[i32], min_insync: MinInsync) -> BTreeSet<&'a str> {
+        let spare_count = replicas
+            .len()
+            .saturating_sub(min_insync.required(replicas.len()).max(1));
         let is_fatal = |rack: &&str| spare_count > 0 && self.count_in(rack, replicas) > spare_count;
         self.racks_of(replicas).filter(is_fatal).collect()
     }
@@ -75,7 +79,7 @@ mod tests {
             (&[1, 2, 3], 3, &[]),
         ];
         for (replicas, minimum, expected) in cases {
-            let fatal = Vec::from_iter(loss.fatal_racks(replicas, minimum));
+            let fatal = Vec::from_iter(loss.fatal_racks(replicas, MinInsync::Set(minimum)));
             assert_eq!(fatal, expected, "{replicas:?} with {minimum}");
             assert!(fatal.is_empty() || loss.shares_rack(replicas));
         }

@@ -143,6 +143,7 @@ impl ConfigView<'_> {
     ) -> Result<Vec<Write>, ConfigError> {
         if resource == Resource::Topic {
             remote_rules::restored_is_unchanged(current, new)?;
+            controller_state::wanted_replicas_are_unchanged(current, new)?;
         }
         self.check_changes(resource, current, new)?;
         Ok(difference(current, new))

@@ -8,7 +8,7 @@ use types::{BrokerId, DirectoryId};
 /// The prefix of the cluster's configs that hold the state. Only the controller writes them.
 pub const BALANCE_STATE_PREFIX: &str = "ringlog.balance.state.";
 
-/// `ringlog.balance`. A decommission runs in every mode.
+/// `ringlog.balance`. Decommissions and the growth of topics run in every mode.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum BalanceMode {
@@ -53,7 +53,7 @@ pub enum BalanceGoal {
     Decommission,
     /// Relieves a file system that is too full.
     Disk,
-    /// Gives an internal topic its configured replication factor.
+    /// Gives an internal, mirrored or restored topic the replication factor that was wanted.
     ReplicationFactor,
     /// Spreads the replicas of a partition over more racks.
     Racks,
@@ -77,10 +77,8 @@ impl BalanceGoal {
     /// The lowest mode that pursues the goal.
     pub fn mode(self) -> BalanceMode {
         match self {
-            BalanceGoal::Decommission => BalanceMode::Off,
-            BalanceGoal::Heal | BalanceGoal::Disk | BalanceGoal::ReplicationFactor | BalanceGoal::Racks => {
-                BalanceMode::Heal
-            }
+            BalanceGoal::Decommission | BalanceGoal::ReplicationFactor => BalanceMode::Off,
+            BalanceGoal::Heal | BalanceGoal::Disk | BalanceGoal::Racks => BalanceMode::Heal,
             BalanceGoal::Leaders | BalanceGoal::Load => BalanceMode::On,
         }
     }

@@ -14,6 +14,7 @@ use super::layers::{Layers, Overrides};
 use super::property::Owner;
 use super::read::Reader;
 use super::remote_store::REMOTE_URL;
+use super::replica_counts;
 use super::rules::GROUP_BOUNDS;
 use super::table;
 use super::view::ConfigView;
@@ -25,8 +26,8 @@ pub struct ControllerConfig {
     pub deletes_topics: bool,
     /// Default of a new topic.
     pub partition_count: u32,
-    /// Default of a new topic.
-    pub replication_factor: u32,
+    /// See [`ControllerConfig::replication_factor_among`].
+    replication_factor: Option<usize>,
     pub offsets_topic: InternalTopicConfig,
     pub transactions_topic: InternalTopicConfig,
     pub share_state_topic: InternalTopicConfig,
@@ -164,7 +165,9 @@ impl ControllerConfig {
             cluster: ClusterTiming::read(&reader),
             deletes_topics: reader.boolean("delete.topic.enable"),
             partition_count: reader.count("num.partitions"),
-            replication_factor: reader.count("default.replication.factor"),
+            replication_factor: reader
+                .integer("default.replication.factor")
+                .map(|count| usize::try_from(count).unwrap_or(0)),
             offsets_topic: InternalTopicConfig {
                 partition_count: reader.count("offsets.topic.num.partitions"),
                 replication_factor: reader.count("offsets.topic.replication.factor"),
@@ -189,6 +192,12 @@ impl ControllerConfig {
             has_bucket: reader.text(REMOTE_URL).is_some_and(|url| !url.is_empty()),
             values,
         }
+    }
+
+    /// The replicas of a topic that is created without a count, in a cluster of so many brokers.
+    pub fn replication_factor_among(&self, broker_count: usize) -> usize {
+        self.replication_factor
+            .unwrap_or_else(|| replica_counts::replication_factor_among(broker_count))
     }
 
     /// The settings of a dedicated controller whose brokers have registered these values. Its own remain for those that they lack.
@@ -228,7 +237,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::super::read::tests::broker_properties_read_by;
-    use super::super::{BrokerConfig, Change, Resource, Settings};
+    use super::super::{BrokerConfig, Change, MinInsync, Resource, Settings};
     use super::*;
 
     fn config(file: &str) -> BrokerConfig {
@@ -285,9 +294,12 @@ mod tests {
         let own = config("default.replication.factor=3\nnum.partitions=2\nmin.insync.replicas=2").controller;
         let of_brokers = config("num.partitions=6\nlog.cleanup.policy=").settings_to_agree(&str::to_owned);
         let (followed, none) = (own.following(&of_brokers), Overrides::new());
-        assert_eq!((followed.replication_factor, followed.partition_count), (3, 6));
+        assert_eq!(
+            (followed.replication_factor, followed.partition_count),
+            (Some(3), 6)
+        );
         let view = followed.view(&none, &none);
-        assert_eq!(view.election(&none).min_insync_replicas, 1);
+        assert_eq!(view.election(&none).min_insync_replicas, MinInsync::ByReplicas);
         assert!(!view.deletion(&none).cleanup_policy.delete);
     }
 

@@ -6,6 +6,7 @@ use super::error::ConfigError;
 use super::layers::Overrides;
 use super::mirror::{MIRROR, MIRROR_STATE_PREFIX};
 use super::mirror_rules::is_mirror_state;
+use super::replica_counts::WANTED_REPLICAS;
 
 /// Names the stores of the last move.
 pub const STORE_MOVED: &str = "ringlog.store.moved";
@@ -18,6 +19,17 @@ pub fn is_controller_state(config_name: &str) -> bool {
         || config_name.starts_with(BALANCE_STATE_PREFIX)
         || config_name == STORE_MOVED
         || config_name == STORE_STARTS
+        || config_name == WANTED_REPLICAS
+}
+
+/// Only a new topic may name the number. Otherwise the right to alter a topic's configs would include that to reassign it.
+pub(super) fn wanted_replicas_are_unchanged(current: &Overrides, new: &Overrides) -> Result<(), ConfigError> {
+    match current.get(WANTED_REPLICAS) == new.get(WANTED_REPLICAS) {
+        true => Ok(()),
+        false => Err(ConfigError::Conflict(format!(
+            "{WANTED_REPLICAS} cannot be changed: use ringlog reassign --replication-factor."
+        ))),
+    }
 }
 
 /// Without its mark a mirror would take writes, and a link makes the brokers connect to its address. A decommission that a user

@@ -11,6 +11,7 @@ use super::layers::{Layers, Overrides};
 use super::mirror::MIRROR;
 use super::property::{Owner, Property, Update};
 use super::remote_topic::RESTORED;
+use super::replica_counts::WANTED_REPLICAS;
 use super::scope;
 use super::table;
 use super::value::Kind;
@@ -178,7 +179,8 @@ impl ConfigView<'_> {
             let value = self
                 .layers
                 .resolve(owner, row, overrides)
-                .map(|value| value.to_string());
+                .map(|value| value.to_string())
+                .or_else(|| self.layers.described_default(row));
             let mut synonyms = inherited(&self.layers, row);
             // A group property without a broker property lists its own default as a synonym; a topic property
             // does not.
@@ -202,7 +204,8 @@ impl ConfigView<'_> {
                 );
             }
             // MirrorMaker copies no read-only config to another cluster.
-            described(row, value, [RESTORED, MIRROR].contains(&row.name), synonyms)
+            let is_read_only = [RESTORED, MIRROR, WANTED_REPLICAS].contains(&row.name);
+            described(row, value, is_read_only, synonyms)
         };
         detail.finish(known.map(describe).collect())
     }
@@ -217,8 +220,9 @@ impl ConfigView<'_> {
         };
         let synonyms = layered(&self.layers, &names, row.name, row.is_sensitive());
         let value = value
-            .filter(|_| !row.is_sensitive())
-            .map(|value| value.to_string());
+            .map(|value| value.to_string())
+            .or_else(|| self.layers.described_default(row))
+            .filter(|_| !row.is_sensitive());
         described(row, value, row.update == Update::ReadOnly, synonyms)
     }
 }
@@ -286,7 +290,11 @@ fn layered(layers: &Layers<'_>, names: &[&str], name: &str, sensitive: bool) -> 
     });
     let defaults = names.iter().filter_map(|name| {
         let row = table::find(Owner::Broker, name).filter(|row| row.update != Update::DynamicOnly)?;
-        Some(entry(name, row.default?, ConfigSource::Default))
+        Some(entry(
+            name,
+            &layers.described_default(row)?,
+            ConfigSource::Default,
+        ))
     });
     set.chain(defaults)
         .skip_while(|synonym| synonym.name != name)

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use super::controller;
 use super::describe::ConfigSource;
 use super::property::{Owner, Property};
+use super::replica_counts;
 use super::table;
 use super::value::Value;
 
@@ -19,6 +20,7 @@ static NONE: Overrides = BTreeMap::new();
 pub(super) struct Layers<'a> {
     layers: [(ConfigSource, &'a Overrides); 3],
     is_of_controller: bool,
+    broker_count: usize,
 }
 
 impl<'a> Layers<'a> {
@@ -34,6 +36,7 @@ impl<'a> Layers<'a> {
                 (ConfigSource::StaticBroker, started_with),
             ],
             is_of_controller: false,
+            broker_count: 1,
         }
     }
 
@@ -47,6 +50,17 @@ impl<'a> Layers<'a> {
             is_of_controller: true,
             ..self
         }
+    }
+
+    pub(super) fn among(self, broker_count: usize) -> Layers<'a> {
+        Layers { broker_count, ..self }
+    }
+
+    /// The default that DescribeConfigs shows.
+    pub(super) fn described_default(&self, row: &Property) -> Option<String> {
+        let following = || replica_counts::default_among(row.name, self.broker_count);
+        let fixed = row.default.map(str::to_owned);
+        fixed.or_else(|| following().map(|count| count.to_string()))
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (ConfigSource, &'a Overrides)> {

@@ -30,7 +30,7 @@ pub struct MirrorLink {
     pub excluded_topics: Vec<String>,
     /// Regular expressions for whole names. Empty: all groups.
     pub groups: Vec<String>,
-    /// `None`: that of the source's topic, as far as this cluster has brokers.
+    /// `None`: that of the source's topic, or this cluster's default if that is higher.
     pub replication_factor: Option<i16>,
     /// New mirrors use tiered storage, unless they are compacted.
     pub is_tiered: bool,

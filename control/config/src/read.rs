@@ -255,6 +255,7 @@ pub(super) mod tests {
             "controller.quorum.voters",            // becomes ringlog.store before the views are built
             "controller.quorum.bootstrap.servers", // becomes ringlog.store before the views are built
             "remote.log.delete.on.disable",        // is only checked when the topic changes
+            "ringlog.wanted.replicas",             // the cluster image has an index of it
             "config.providers",                    // changes other values before the views are built
         ];
         READ.with_borrow_mut(BTreeSet::clear);

@@ -3,6 +3,7 @@
 use super::mirror::{MIRROR, MirrorTopic};
 use super::read::Reader;
 use super::remote_topic::RemoteTopic;
+use super::replica_counts::MinInsync;
 use super::throttled::ThrottledReplicas;
 
 /// Smaller segments would hold hardly a batch.
@@ -15,7 +16,7 @@ pub struct TopicConfig {
     pub compression: Compression,
     /// Largest produced batch, as compressed by the producer.
     pub max_message_bytes: u32,
-    pub min_insync_replicas: u32,
+    pub min_insync_replicas: MinInsync,
     /// Whether share groups may use the topic as their dead-letter queue.
     pub takes_dead_letters: bool,
     /// Whether each key that is not null must name a schema of the registry.
@@ -153,7 +154,7 @@ impl TopicConfig {
             cleanup_policy: CleanupPolicy::read(reader, &remote),
             compression: compression(reader),
             max_message_bytes: reader.count("max.message.bytes"),
-            min_insync_replicas: reader.count("min.insync.replicas"),
+            min_insync_replicas: MinInsync::read(reader),
             takes_dead_letters: reader.boolean("errors.deadletterqueue.group.enable"),
             validates_key_schema: reader.boolean("confluent.key.schema.validation"),
             validates_value_schema: reader.boolean("confluent.value.schema.validation"),

@@ -49,6 +49,15 @@ impl<'a> ConfigView<'a> {
         }
     }
 
+    /// The view that describes the defaults for so many brokers: those of the cluster, or the replicas of a topic. Otherwise they are
+    /// those of a single broker.
+    pub fn among(self, broker_count: usize) -> ConfigView<'a> {
+        ConfigView {
+            layers: self.layers.among(broker_count),
+            ..self
+        }
+    }
+
     fn may_tier(&self) -> bool {
         self.has_bucket && self.is_tiering_enabled
     }
@@ -152,7 +161,7 @@ mod tests {
             },
             compression: Compression::Producer,
             max_message_bytes: 1_048_588,
-            min_insync_replicas: 1,
+            min_insync_replicas: crate::MinInsync::ByReplicas,
             takes_dead_letters: false,
             validates_key_schema: false,
             validates_value_schema: false,

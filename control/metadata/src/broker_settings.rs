@@ -6,7 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use config::{
-    BrokerConfig, Overrides, SettingDifference, SettingValue, SettingsComparison, comparable_override,
+    BrokerConfig, DEFAULT_REPLICATION_FACTOR, MIN_INSYNC_REPLICAS, Overrides, SettingDifference,
+    SettingValue, SettingsComparison, comparable_override,
 };
 use ring::hmac;
 use types::{BrokerId, LeanSort, base64};
@@ -21,6 +22,9 @@ pub(crate) const SECRET_PREFIX: &str = "secret:";
 const DIGEST_BYTES: usize = 6;
 /// A longer value is shortened, and ends with its digest. This bounds the registration.
 const VALUE_CHARS_MAX: usize = 200;
+/// Up to 0.7.0, these had the default 1. Such a release would report an unset one as a difference, and as a dedicated controller it
+/// would use its own value instead. So an unset one is still registered as 1, and `NAME.is.set` tells the two apart.
+const FORMERLY_ONE: [&str; 2] = [DEFAULT_REPLICATION_FACTOR, MIN_INSYNC_REPLICAS];
 
 /// The feature with which a broker registers its settings.
 pub fn feature(config: &BrokerConfig, cluster_id: &str) -> FeatureRange {
@@ -37,6 +41,15 @@ pub fn feature(config: &BrokerConfig, cluster_id: &str) -> FeatureRange {
             *value = format!("{start}... ({})", digest(value));
         }
     }
+    for name in FORMERLY_ONE {
+        let Some(is_set) = settings.get(name).map(|value| !value.is_empty()) else {
+            continue;
+        };
+        settings.insert(is_set_key(name), is_set.to_string());
+        if !is_set {
+            settings.insert(name.to_owned(), "1".to_owned());
+        }
+    }
     FeatureRange {
         name: format!("{FEATURE_PREFIX}{}", serde_json::json!(settings)),
         ..FeatureRange::default()
@@ -47,7 +60,14 @@ pub fn feature(config: &BrokerConfig, cluster_id: &str) -> FeatureRange {
 pub fn compare(image: &ClusterImage) -> SettingsComparison {
     let mut comparison = SettingsComparison::default();
     let mut by_setting: BTreeMap<String, BTreeMap<String, BTreeSet<i32>>> = BTreeMap::new();
-    for broker in image.nodes().values().filter(|broker| !broker.fenced) {
+    let nodes = image.nodes().values().filter(|broker| !broker.fenced);
+    let mut written = nodes.clone().filter_map(|broker| as_written(broker));
+    let has_earlier_release = written.any(|settings| {
+        let is_ambiguous =
+            |name: &&str| settings.contains_key(*name) && !settings.contains_key(&is_set_key(name));
+        FORMERLY_ONE.iter().any(is_ambiguous)
+    });
+    for broker in nodes {
         let Some(registered) = registered(broker) else {
             // A single broker registers no settings either.
             if image.nodes().len() > 1 {
@@ -57,7 +77,10 @@ pub fn compare(image: &ClusterImage) -> SettingsComparison {
         };
         let own = ConfigResource::new(ResourceKind::Broker, &broker.id.to_string());
         let layers = [image.config(&own), image.config(&ConfigResource::all_brokers())];
-        for (name, value) in registered {
+        for (name, mut value) in registered {
+            if has_earlier_release && value.is_empty() && FORMERLY_ONE.contains(&name.as_str()) {
+                "1".clone_into(&mut value);
+            }
             let mut layers = layers.iter().flatten();
             let changed = layers.find_map(|layer| comparable_override(&name, layer.get(&name)?));
             let by_value = by_setting.entry(name).or_default();
@@ -90,7 +113,39 @@ pub fn outvoted(image: &ClusterImage, own: BrokerId, setting: &str) -> Option<Se
     has_rival.then(|| difference(setting.to_owned(), by_value, image))
 }
 
+/// The broker's settings, in which an unset one is empty.
 pub(crate) fn registered(broker: &BrokerImage) -> Option<Overrides> {
+    let mut settings = as_written(broker)?;
+    for name in FORMERLY_ONE {
+        let is_set = settings.remove(&is_set_key(name));
+        let Some(value) = settings.get_mut(name) else {
+            continue;
+        };
+        let is_unset = match is_set {
+            Some(is_set) => is_set == "false",
+            // The leaders of an earlier release really need only one replica. Its factor of 1 was always taken for unset.
+            None => name == DEFAULT_REPLICATION_FACTOR && *value == "1",
+        };
+        if is_unset {
+            value.clear();
+        }
+    }
+    Some(settings)
+}
+
+/// Whether the node has registered `NAME.is.set`, which no release up to 0.7.0 does.
+pub(crate) fn tells_unset_from_one(node: &BrokerImage) -> bool {
+    let settings = as_written(node).unwrap_or_default();
+    FORMERLY_ONE
+        .iter()
+        .any(|name| settings.contains_key(&is_set_key(name)))
+}
+
+fn is_set_key(name: &str) -> String {
+    format!("{name}.is.set")
+}
+
+fn as_written(broker: &BrokerImage) -> Option<Overrides> {
     let mut features = broker.features.iter();
     let text = features.find_map(|feature| feature.name.strip_prefix(FEATURE_PREFIX))?;
     serde_json::from_str(text).ok()

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::{AskError, Cluster, ConfigEntry, Resource, Tiers, Topic};
+use config::{MIN_INSYNC_REPLICAS, MinInsync};
+
+use crate::{AskError, Cluster, ConfigEntry, ConfigSource, Resource, Tiers, Topic};
 
 #[derive(Debug, Clone)]
 pub struct DescribedTopic {
@@ -10,7 +12,7 @@ pub struct DescribedTopic {
     /// The configs that are set on the topic itself, by name.
     pub configs: Vec<(String, String)>,
     /// The value in effect, wherever it is set.
-    pub min_insync_replicas: usize,
+    pub min_insync_replicas: MinInsync,
     /// Empty unless the topic has records in a bucket, or will have.
     pub tiers: Vec<Tiers>,
 }
@@ -26,9 +28,15 @@ impl Cluster {
             let configs = self.configs(&Resource::Topic(topic.name.clone())).await?;
             let min_insync_replicas = configs
                 .iter()
-                .find(|config| config.name == "min.insync.replicas")
-                .and_then(|config| config.value.as_ref()?.parse().ok())
-                .unwrap_or(1);
+                .find(|config| config.name == MIN_INSYNC_REPLICAS)
+                .and_then(|config| {
+                    let value = config.value.as_ref()?.parse().ok()?;
+                    Some(MinInsync::described(
+                        value,
+                        config.source == ConfigSource::Default,
+                    ))
+                })
+                .unwrap_or(MinInsync::Set(1));
             if configs.iter().any(may_use_bucket) {
                 remote.push(described.len());
             }

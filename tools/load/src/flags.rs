@@ -82,7 +82,7 @@ pub struct Common {
 
 #[derive(Debug, Clone, Args)]
 pub struct Creation {
-    /// Number of replicas of a new topic. -1: the broker's default.replication.factor.
+    /// Number of replicas of a new topic. -1: default.replication.factor, or else three if the cluster has the brokers.
     #[arg(long, value_name = "N", default_value_t = -1)]
     pub replication_factor: i16,
     /// A config of a new topic; can be repeated.

@@ -128,7 +128,8 @@ fn topic_result(shard: &Shard, call: &Call, result: NamedResult<CreatedTopic>) -
                 synonyms: false,
                 documentation: false,
             };
-            let rows = view(&shard.node, &image).describe_topic(&created.configs, detail);
+            let view = view(&shard.node, &image).among(created.replication_factor);
+            let rows = view.describe_topic(&created.configs, detail);
             let configs = rows.into_iter().map(|row| {
                 CreatableTopicConfigs::default()
                     .with_name(text(row.name))

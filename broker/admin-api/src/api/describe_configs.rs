@@ -109,14 +109,18 @@ fn rows(
                     format!("Topic name '{name}' is not valid."),
                 ));
             }
-            if image.topic_by_name(name).is_none() {
+            let Some(topic) = image.topic_by_name(name) else {
                 return Err((ErrorCode::UnknownTopicOrPartition, String::new()));
-            }
+            };
+            let view = view.among(topic.replica_count_max());
             Ok(view.describe_topic(overrides(image, &ConfigResource::topic(name)), detail))
         }
         Some(ResourceKind::Broker) if name.is_empty() => Ok(view.describe_all_brokers(detail)),
         Some(ResourceKind::Broker) => match name.parse::<i32>() {
-            Ok(id) if id == shard.node.id.0 => Ok(view.describe_broker(detail)),
+            Ok(id) if id == shard.node.id.0 => {
+                let broker_count = metadata::controller::broker_count(image, 0);
+                Ok(view.among(broker_count).describe_broker(detail))
+            }
             Ok(_) => {
                 let own = shard.node.id.0;
                 Err((

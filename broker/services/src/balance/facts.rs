@@ -9,7 +9,7 @@ use config::{
 };
 use metadata::controller::{
     InternalTopic, decommissions, has_balance_state, has_ended_marks, has_noted_throttles, knows_balancer,
-    running_marks,
+    running_marks, short_topics, wanted_replica_count,
 };
 use metadata::image::{BrokerImage, ClusterImage, ConfigResource, PartitionImage};
 use shard::topic_config::overrides;
@@ -30,7 +30,9 @@ pub fn settings(config: &BrokerConfig, image: &ClusterImage) -> BalanceSettings 
 
 /// Whether the balancer has to run, if this broker is the controller. A shard asks this for each image.
 pub fn has_work(config: &BrokerConfig, image: &ClusterImage) -> bool {
-    has_balance_state(image) || settings(config, image).mode != BalanceMode::Off
+    has_balance_state(image)
+        || settings(config, image).mode != BalanceMode::Off
+        || short_topics(config, image).next().is_some()
 }
 
 /// Visits every partition, so call it on a helper thread.
@@ -79,7 +81,6 @@ fn topics(config: &BrokerConfig, view: &ConfigView<'_>, image: &ClusterImage) ->
             .map(|(name, value)| (name.clone(), value.clone()))
             .lean_collect();
         let effective: &TopicConfig = resolved.entry(relevant).or_insert_with_key(|own| view.topic(own));
-        let internal = internals.iter().find(|internal| internal.name == &*topic.name);
         let partitions = topic.partitions.iter().map(|(index, state)| {
             let mark = marks.remove(&TopicIdPartition::new(topic.id, *index));
             partition(*index, state, mark)
@@ -87,11 +88,11 @@ fn topics(config: &BrokerConfig, view: &ConfigView<'_>, image: &ClusterImage) ->
         TopicFacts {
             name: topic.name.to_string(),
             id: topic.id,
-            is_internal: internal.is_some(),
+            is_internal: internals.iter().any(|internal| internal.name == &*topic.name),
             is_excluded: effective.is_excluded_from_balance,
             is_tiered: effective.remote.is_tiered,
             leader_racks: effective.leader_racks.clone(),
-            wanted_replica_count: internal.and_then(|one| usize::try_from(one.replication_factor).ok()),
+            wanted_replica_count: wanted_replica_count(&internals, image, &topic.name),
             partitions: partitions.collect(),
         }
     });
@@ -185,6 +186,7 @@ mod tests {
         let mut records = Vec::from_iter(topics.into_iter().flatten());
         records.extend([
             set(ResourceKind::Topic, "orders", "retention.ms", "1000"),
+            set(ResourceKind::Topic, "orders", config::WANTED_REPLICAS, "4"),
             set(ResourceKind::Topic, "pinned", "ringlog.balance.exclude", "true"),
             set(ResourceKind::Topic, "pinned", "ringlog.leader.racks", "c"),
         ]);
@@ -204,7 +206,11 @@ mod tests {
                 topic.wanted_replica_count,
             )
         });
-        let expected = [(false, "a,b", Some(5)), (false, "a,b", None), (true, "c", None)];
+        let expected = [
+            (false, "a,b", Some(5)),
+            (false, "a,b", Some(4)),
+            (true, "c", None),
+        ];
         let expected = expected.map(|(is_excluded, racks, wanted)| (is_excluded, racks.to_owned(), wanted));
         assert_eq!(Vec::from_iter(found), expected);
     }

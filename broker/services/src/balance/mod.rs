@@ -1,5 +1,5 @@
-//! Runs the balancer, whose rules are in the crate `balancer`. With `ringlog.balance=off` and no state, a broker has no timer here, and
-//! answers only the admin API.
+//! Runs the balancer, whose rules are in the crate `balancer`. With `ringlog.balance=off`, no state and no topic that can grow, a broker
+//! has no timer here, and answers only the admin API.
 //!
 //! | file | where it runs | work |
 //! |---|---|---|

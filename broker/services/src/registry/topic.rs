@@ -97,7 +97,7 @@ impl Host {
             StoreUrl::Quorum(voters) => voters.len(),
             _ => 0,
         };
-        let broker_count = InternalTopic::broker_count(&self.handle.image(), voter_count);
+        let broker_count = metadata::controller::broker_count(&self.handle.image(), voter_count);
         CreateTopics {
             topics: vec![InternalTopic::schemas(&config.controller).among(broker_count)],
             validate_only: false,

@@ -299,7 +299,7 @@ impl Partition {
     }
 
     pub fn set_config(&self, config: Arc<TopicConfig>, log_config: Rc<engine::log::LogConfig>) {
-        let min_insync = self.min_insync_max.get().min(config.min_insync_replicas as usize);
+        let min_insync = config.min_insync_replicas.required(self.min_insync_max.get());
         self.mirror.follow_config(&config);
         if self.config.replace(config.clone()) != config {
             self.cleaner_due_ms.set(0);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use config::MirrorTopic;
+use config::{MinInsync, MirrorTopic};
 use engine::replica::{Leader, PartitionState, Replica};
 use metadata::controller::mirror_mark;
 use metadata::image::{ClusterImage, PartitionImage};
@@ -30,7 +30,7 @@ pub struct RoleFacts {
     pub leads: bool,
     /// The mark of a topic that is or was a mirror. It decides whether this leader epoch is read-only.
     pub mirror: Option<MirrorTopic>,
-    /// The limit for the topic's `min.insync.replicas`. `state` already obeys it.
+    /// The replicas that count for the topic's `min.insync.replicas`, and limit it. `state` already obeys it.
     pub min_insync_max: usize,
     pub state: PartitionState,
 }
@@ -42,7 +42,7 @@ impl RoleFacts {
         topic: &str,
         partition: &PartitionImage,
         lag_max: Duration,
-        min_insync: u32,
+        min_insync: MinInsync,
     ) -> RoleFacts {
         let replica = |id: &BrokerId| {
             let broker = image.broker(*id);
@@ -65,7 +65,7 @@ impl RoleFacts {
                 partition_epoch: partition.partition_epoch,
                 replicas: partition.replicas.iter().map(replica).collect(),
                 isr: partition.isr.to_vec(),
-                min_insync: min_insync_max.min(min_insync as usize),
+                min_insync: min_insync.required(min_insync_max),
             },
         }
     }
@@ -111,11 +111,28 @@ mod tests {
         };
         let (image, own) = (ClusterImage::empty("cluster"), BrokerId(1));
         let required = |partition: &PartitionImage| {
-            let facts = RoleFacts::of(own, &image, "t", partition, Duration::MAX, 2);
+            let facts = RoleFacts::of(own, &image, "t", partition, Duration::MAX, MinInsync::Set(2));
             facts.state.min_insync()
         };
         assert_eq!(required(&partition), 1);
         partition.eligible_leader_replicas.push(BrokerId(2));
         assert_eq!(required(&partition), 2);
+    }
+
+    /// Breaks in production: a topic that grows to three replicas rejects producers until the new ones have caught up.
+    #[test]
+    fn the_default_minimum_rises_when_the_third_replica_has_arrived() {
+        let required = |adding: &[i32]| {
+            let partition = PartitionImage {
+                replicas: [1, 2, 3].map(BrokerId).to_vec(),
+                isr: vec![BrokerId(1)],
+                adding_replicas: adding.iter().copied().map(BrokerId).collect(),
+                ..PartitionImage::default()
+            };
+            let (image, minimum) = (ClusterImage::empty("cluster"), MinInsync::ByReplicas);
+            let facts = RoleFacts::of(BrokerId(1), &image, "t", &partition, Duration::MAX, minimum);
+            facts.state.min_insync()
+        };
+        assert_eq!([required(&[2, 3]), required(&[3]), required(&[])], [1, 1, 2]);
     }
 }

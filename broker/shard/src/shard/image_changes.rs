@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use futures_util::StreamExt;
 use futures_util::stream;
-use metadata::controller::{InternalTopic, LeadershipChange, all_report_logs};
+use metadata::controller::{LeadershipChange, all_report_logs};
 use metadata::image::{ClusterImage, Delta, Impairment, PartitionImage, TopicImage};
 use node::admission;
 use node::log_dirs::Assigned;
@@ -28,7 +28,6 @@ use crate::shard::topic_config;
 #[reactor::boxed(?Send)]
 pub async fn start(shard: &Rc<Shard>, image: &ClusterImage, last_run: &FoundPartitions) {
     apply_quotas(shard, image);
-    warn_of_short_topics(shard, image);
     marks::read(shard, image);
     let mut coordinators = Vec::new();
     let mut unreported = Vec::new();
@@ -173,9 +172,6 @@ pub fn apply(shard: &Rc<Shard>, image: Arc<ClusterImage>, delta: &Delta) {
     {
         shard.disconnect_clients();
     }
-    if image.brokers().len() > before.brokers().len() {
-        warn_of_short_topics(shard, &image);
-    }
     if !delta.configs.is_empty() {
         topic_config::refresh(shard, &image, &delta.configs);
         discard_restored_producer_ids(shard, &image, delta);
@@ -202,22 +198,6 @@ fn discard_restored_producer_ids(shard: &Shard, image: &ClusterImage, delta: &De
     let values = changed.filter_map(|resource| image.config(resource)?.get(config::RESTORED));
     for restored in values.filter_map(|value| config::Restored::parse(value).ok()) {
         shard.producer_ids.discard_below(ProducerId(restored.producer_id));
-    }
-}
-
-/// Internal topics do not grow with the cluster. One shard speaks for the broker.
-fn warn_of_short_topics(shard: &Shard, image: &ClusterImage) {
-    if shard.id() != ShardId(0) {
-        return;
-    }
-    for short in InternalTopic::short_of_replicas(&shard.node.config, image) {
-        tracing::warn!(
-            topic = short.name,
-            replicas = short.replica_count,
-            wanted = short.wanted_count,
-            "an internal topic has too few replicas: set ringlog.balance=heal, or add some with \
-             `ringlog reassign --topic TOPIC --replication-factor N` and then check its min.insync.replicas"
-        );
     }
 }
 

@@ -207,7 +207,7 @@ impl Shard {
         key: &TopicIdPartition,
         topic: &str,
         partition: &PartitionImage,
-        min_insync: u32,
+        min_insync: config::MinInsync,
     ) -> RoleFacts {
         let lag_max = Duration::from_millis(self.node.config.replication.lag_max_ms);
         let mut facts = RoleFacts::of(self.node.id, image, topic, partition, lag_max, min_insync);

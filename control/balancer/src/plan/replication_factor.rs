@@ -45,7 +45,7 @@ impl Draft<'_> {
 
     /// A cluster with fewer brokers than the factor has no obstacle. Only a move with this goal makes the controller raise
     /// `min.insync.replicas`, so a partition that has another goal grows in a later plan.
-    pub fn grow_internal_topics(&mut self) {
+    pub fn grow_to_wanted(&mut self) {
         let member_count = self.member_count();
         for at in 0..self.slots.len() {
             let Some(wanted) = self.partition(at).wanted_replica_count else {

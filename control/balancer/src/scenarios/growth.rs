@@ -208,8 +208,13 @@ fn nothing_moves_while_the_balancer_is_off_or_a_broker_is_older() {
 
 /// Breaks in production: the offsets of groups stay on the one broker with which the cluster began.
 #[test]
-fn internal_topics_grow_with_the_cluster() {
-    let mut cluster = Cluster::new(BalanceMode::Heal, &[""]);
+fn topics_grow_with_the_cluster_in_every_mode() {
+    grow_with_the_cluster(BalanceMode::Off);
+    grow_with_the_cluster(BalanceMode::Heal);
+}
+
+fn grow_with_the_cluster(mode: BalanceMode) {
+    let mut cluster = Cluster::new(mode, &[""]);
     let topic = cluster.add_spread_topic(1, logs(4));
     cluster.facts.topics[topic].wanted_replica_count = Some(3);
     cluster.settle();

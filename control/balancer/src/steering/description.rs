@@ -119,9 +119,7 @@ fn reason(facts: &Facts, planned: &Move, mark: &MoveMark) -> String {
         }
         (BalanceGoal::Decommission, _) => format!("broker {id} is decommissioned"),
         (BalanceGoal::Disk, _) => format!("a file system of broker {id} is too full"),
-        (BalanceGoal::ReplicationFactor, _) => {
-            "the internal topic has fewer replicas than its configuration asks for".to_owned()
-        }
+        (BalanceGoal::ReplicationFactor, _) => "the topic has fewer replicas than were wanted".to_owned(),
         (BalanceGoal::Racks, _) => "replicas share a rack".to_owned(),
         (BalanceGoal::Leaders, _) => "the leaders are uneven over brokers or cores".to_owned(),
         (BalanceGoal::Load, BalanceChange::Replicas { .. }) => "the load of the brokers is uneven".to_owned(),

@@ -235,7 +235,9 @@ fn dry_run(
         BalanceMode::Off,
         Delays::Kept,
     );
-    let plan = view.plan(&DiskUsage::of(&view), view.balancer_goals());
+    let mut balancer_goals = view.balancer_goals();
+    balancer_goals.grows = false;
+    let plan = view.plan(&DiskUsage::of(&view), balancer_goals);
     let mut warnings = Vec::new();
     for obstacle in plan
         .obstacles

@@ -33,6 +33,7 @@ impl View<'_> {
         BalancerGoals {
             disk_percent: facts.settings.disk_percent,
             relieves: state.mode >= BalanceMode::Heal,
+            grows: facts.brokers.iter().all(|broker| broker.knows_balancer),
             repairs: state.mode >= BalanceMode::Heal,
             rack_delay: mixed.or(state.instability.map(|(cause, _)| cause)),
             changes_leaders: facts.changes_leaders,

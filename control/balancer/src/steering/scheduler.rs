@@ -13,7 +13,7 @@ use super::running::{Cancellation, RunningMoves};
 use super::timing::DELETION;
 use super::triggers::RebalanceTriggers;
 use super::view::View;
-use crate::obstacle::Obstacle;
+use crate::obstacle::{Cause, Obstacle};
 
 #[derive(Default)]
 pub(super) struct Scheduler {
@@ -50,7 +50,12 @@ impl Scheduler {
     }
 
     pub fn has_work(&self) -> bool {
-        (self.is_stale && self.is_active) || !self.queue.is_empty()
+        // A broker that has just arrived would otherwise get its replicas only after the long interval of reports.
+        let awaits_report =
+            |one: &Obstacle| one.goal == BalanceGoal::ReplicationFactor && one.cause == Cause::NoReport;
+        (self.is_stale && self.is_active)
+            || !self.queue.is_empty()
+            || self.obstacles.iter().any(awaits_report)
     }
 
     /// Either cancels moves or starts steps.
@@ -59,6 +64,7 @@ impl Scheduler {
         if facts.settings.mode == BalanceMode::Off
             && facts.decommissions.is_empty()
             && view.summary.marked.is_empty()
+            && !facts.has_short_topics()
         {
             *self = Scheduler::default();
             return (Vec::new(), Vec::new());

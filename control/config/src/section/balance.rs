@@ -14,8 +14,9 @@ pub(super) const SECTION: Section = Section {
             .high()
             .cluster_only()
             .doc(
-                "Goals of the balancer. heal: it replaces dead replicas, relieves full disks, repairs racks and gives internal topics \
-                 their replication factor. on: it also balances leaders, bytes and traffic. A decommission runs in every mode.",
+                "Goals of the balancer. heal: it replaces dead replicas, relieves full disks and repairs racks. on: it also \
+                 balances leaders, bytes and traffic. In every mode, a decommission runs, and internal, mirrored and restored topics \
+                 grow to their replication factor.",
             ),
         long("ringlog.balance.dead.ms")
             .default("1800000")

@@ -22,7 +22,7 @@ pub(super) const SECTION: Section = Section {
             .default("3")
             .at_least(1)
             .high()
-            .doc("Replicas of the offsets topic, at most the number of brokers when it is created, running or not."),
+            .doc("Replicas of the offsets topic. In a smaller cluster it has one on each broker, and grows when more arrive."),
         int("offsets.topic.segment.bytes")
             .default("104857600")
             .at_least(1)

@@ -110,7 +110,7 @@ pub(super) const SECTION: Section = Section {
             .default("3")
             .at_least(1)
             .high()
-            .doc("Replicas of the topic with the progress of share groups, when it is created."),
+            .doc("Replicas of the topic with the progress of share groups. In a smaller cluster it has one on each broker, and grows when more arrive."),
         short("share.coordinator.state.topic.min.isr")
             .default("2")
             .at_least(1)

@@ -145,12 +145,12 @@ pub(super) const SECTION: Section = Section {
             .synonyms(&[same("log.cleaner.min.compaction.lag.ms")])
             .doc("Minimum age at which compaction may remove a record."),
         int("min.insync.replicas")
-            .default("1")
+            .kafka_default("1", "acks=all would be answered with one copy")
             .at_least(1)
             .synonyms(&[same("min.insync.replicas")])
             .doc(
                 "Replicas that must have a record before acks=all is answered. With fewer replicas in \
-                 sync, such produce requests are rejected.",
+                 sync, such produce requests are rejected. Unset: 2 for a partition with three or more replicas, otherwise 1.",
             ),
         boolean("preallocate")
             .default("false")
@@ -262,6 +262,10 @@ pub(super) const SECTION: Section = Section {
             .restored()
             .internal()
             .doc("Where a restored topic continues in the bucket. ringlog topic restore sets it, and it never changes."),
+        int("ringlog.wanted.replicas")
+            .at_least(1)
+            .internal()
+            .doc("The replication factor to which a mirrored or restored topic grows when the cluster has the brokers."),
         string("ringlog.mirror")
             .internal()
             .doc("The link and the phase of a topic that is or was a mirror. Only the ringlog mirror commands change it."),

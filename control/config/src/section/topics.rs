@@ -17,20 +17,23 @@ pub(super) const SECTION: Section = Section {
             .at_least(1)
             .doc("Partitions of a topic that is created without a count."),
         int("default.replication.factor")
-            .default("1")
-            .doc("Replicas of a topic that is created without a count."),
+            .kafka_default("1", "one lost disk would lose records")
+            .doc(
+                "Replicas of a topic that is created without a count. Unset: three, or one on each broker of a smaller cluster. \
+                 Brokers that are down count.",
+            ),
         boolean("delete.topic.enable")
             .default("true")
             .high()
             .doc("Allow topics to be deleted."),
         int("min.insync.replicas")
-            .default("1")
+            .kafka_default("1", "acks=all would be answered with one copy")
             .at_least(1)
             .high()
             .cluster_wide()
             .doc(
                 "Replicas that must have a record before acks=all is answered. With fewer replicas in \
-                 sync, such produce requests are rejected.",
+                 sync, such produce requests are rejected. Unset: 2 for a partition with three or more replicas, otherwise 1.",
             ),
         int("message.max.bytes")
             .default("1048588")

@@ -29,7 +29,7 @@ pub(super) const SECTION: Section = Section {
             .default("3")
             .at_least(1)
             .high()
-            .doc("Replicas of the transaction state topic, at most the number of brokers when it is created, running or not."),
+            .doc("Replicas of the transaction state topic. In a smaller cluster it has one on each broker, and grows when more arrive."),
         int("transaction.state.log.min.isr")
             .default("2")
             .at_least(1)

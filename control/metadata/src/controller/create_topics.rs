@@ -5,13 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::decider::{Context, Controller, Decision, PARTITIONS_PER_REQUEST_MAX};
 use super::directories::DirectoryChoice;
 use super::error::ApiError;
-use super::internal_topics::InternalTopic;
 use super::leader_ranking::LeaderRanking;
 use super::mirrors::ReservedNames;
 use super::placement::{self, Placement};
 use super::request::{AutoCreateTopics, CreateTopics, NewTopic};
 use super::response::{CreatedTopic, NamedResult, Response};
-use super::{configs, tiering, topic_name};
+use super::{configs, growth, tiering, topic_name};
 use crate::image::{ClusterImage, ConfigMap, ConfigResource, PartitionImage};
 use crate::record::{Record, TopicRecord};
 use config::{MIRROR, MirrorTopic, Resource};
@@ -70,7 +69,7 @@ impl Controller {
         image: &ClusterImage,
     ) -> Result<Decision, ApiError> {
         let names: BTreeSet<String> = request.names.into_iter().lean_collect();
-        let broker_count = InternalTopic::broker_count(image, context.voters.len());
+        let broker_count = growth::broker_count(image, context.voters.len());
         let topics: Vec<_> = names
             .iter()
             .map(|name| self.shape_on_demand(name, broker_count, image))
@@ -234,7 +233,10 @@ impl Controller {
         choice: &mut DirectoryChoice,
     ) -> Result<Vec<PartitionImage>, ApiError> {
         let replication_factor = match topic.replication_factor {
-            -1 => self.settings(image).config.replication_factor as usize,
+            -1 => {
+                let broker_count = growth::broker_count(image, context.voters.len());
+                self.settings(image).config.replication_factor_among(broker_count)
+            }
             factor if factor > 0 => factor as usize,
             _ => {
                 return Err(ApiError::new(

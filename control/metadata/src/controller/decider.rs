@@ -176,7 +176,7 @@ impl Controller {
                 | Request::Mirror(_)
                 | Request::Balance(BalanceCommand::RemoveThrottles)
         );
-        let decision = match request {
+        let mut decision = match request {
             Request::CreateTopics(request) => self.create_topics(context, request, image),
             Request::AutoCreateTopics(request) => self.auto_create_topics(context, request, image),
             Request::DeleteTopics(request) => self.delete_topics(context, request, image),
@@ -223,6 +223,8 @@ impl Controller {
                 "Unable to perform excessively large batch operation.",
             ));
         }
+        let raised = self.raise_minimums(&decision.records, image);
+        decision.records.extend(raised);
         Ok(decision)
     }
 

@@ -14,7 +14,7 @@ use super::partition_change::{Election, Loss, PartitionChange};
 use super::request::PreviousShutdown;
 use crate::image::{ClusterImage, ConfigResource, LeaderRecovery, PartitionImage, TopicImage};
 use crate::record::{PartitionChangeRecord, Record};
-use config::{ConfigView, ElectionConfig, Overrides};
+use config::{ConfigView, ElectionConfig, MinInsync, Overrides};
 use types::{BrokerId, DirectoryId, PartitionId};
 
 /// Background elections per tick, as in Kafka, so that they do not keep the store busy alone.
@@ -75,6 +75,8 @@ pub(super) struct ElectionConfigs<'a> {
     /// For topics without overrides.
     default: Option<ElectionConfig>,
     last: Option<(Uuid, ElectionConfig)>,
+    /// Whether all leaders use the default of `min.insync.replicas`.
+    all_default_min_insync: bool,
     compares_logs: bool,
     /// Whether any broker has a rack. If none has, no topic's [`LeaderRanking`] needs to be read.
     has_racks: bool,
@@ -98,6 +100,11 @@ impl<'a> ElectionConfigs<'a> {
                 .get_or_insert_with(|| self.view.election(&Overrides::new())),
         };
         config.is_in_bucket &= !topic.is_internal();
+        // Timeline otherwise: a follower leaves an ISR of two, and stays eligible. A leader of 0.7.0 acknowledges records alone, and
+        // dies. The follower is elected without them. A rollback is safe, too: the election of such a leader ends all eligibility.
+        if config.min_insync_replicas == MinInsync::ByReplicas && !self.all_default_min_insync {
+            config.min_insync_replicas = MinInsync::Set(1);
+        }
         self.last = Some((topic.id, config));
         config
     }
@@ -176,6 +183,7 @@ impl Controller {
                 view,
                 default: None,
                 last: None,
+                all_default_min_insync: self.settings(image).all_default_min_insync,
                 compares_logs: all_report_logs(image),
                 has_racks: image.brokers().values().any(|broker| broker.rack.is_some()),
                 default_ranking: None,

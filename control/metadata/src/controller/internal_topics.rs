@@ -1,30 +1,20 @@
 //! Topics that brokers use internally. They are created on first use, with settings from the broker's
 //! properties.
 
-use super::balance::is_decommissioned;
 use super::request::NewTopic;
-use crate::image::{ClusterImage, ConfigMap};
-use config::{BrokerConfig, ControllerConfig};
+use crate::image::ConfigMap;
+use config::ControllerConfig;
 
 /// Settings of an internal topic.
 #[derive(Clone, Debug, PartialEq)]
 pub struct InternalTopic {
     pub name: &'static str,
     pub partition_count: i32,
-    /// Maximum: a cluster of fewer brokers gets one replica per broker, so that a single node works.
+    /// A cluster of fewer brokers gets one replica per broker, so that a single node works. The topic then grows with the cluster.
     pub replication_factor: i16,
     /// Always fewer than the replicas, if there are several.
     pub min_insync_replicas: Option<i16>,
     pub configs: ConfigMap,
-}
-
-/// An internal topic with fewer replicas than it would get today. It was created when the cluster was smaller.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ShortTopic {
-    pub name: &'static str,
-    /// Replica count of the partition with the fewest replicas.
-    pub replica_count: usize,
-    pub wanted_count: usize,
 }
 
 impl InternalTopic {
@@ -56,20 +46,8 @@ impl InternalTopic {
         .contains(&name)
     }
 
-    /// The brokers that an internal topic can count on: all but the decommissioned ones. Brokers that are down or cordoned count,
-    /// and so do voters that have not registered yet. The topic may keep its replicas for ever, so it rather waits, as in Kafka.
-    /// With dedicated controllers, the voters say nothing about the brokers.
-    pub fn broker_count(image: &ClusterImage, voter_count: usize) -> usize {
-        let registered = image.brokers().keys();
-        let staying = registered.filter(|id| !is_decommissioned(image, **id));
-        match image.has_dedicated_controllers() {
-            true => staying.count(),
-            false => staying.count().max(voter_count),
-        }
-    }
-
     /// The replicas in a cluster of so many brokers, whether they run or not.
-    pub(super) fn replication_factor_among(&self, broker_count: usize) -> i16 {
+    fn replication_factor_among(&self, broker_count: usize) -> i16 {
         let broker_count = i16::try_from(broker_count).unwrap_or(i16::MAX);
         self.replication_factor.min(broker_count).max(1)
     }
@@ -115,27 +93,6 @@ impl InternalTopic {
                 .map(|(name, value)| (name.to_owned(), value.to_owned()))
                 .into(),
         }
-    }
-
-    /// None on a dedicated controller, whose own settings for these topics have no effect.
-    pub fn short_of_replicas(config: &BrokerConfig, image: &ClusterImage) -> Vec<ShortTopic> {
-        if config.is_dedicated_controller() {
-            return Vec::new();
-        }
-        let short = InternalTopic::all(&config.controller)
-            .into_iter()
-            .filter_map(|internal| {
-                let partitions = image.topic_by_name(internal.name)?.partitions.values();
-                let replica_count = partitions.map(|partition| partition.replicas.len()).min()?;
-                let wanted = internal.replication_factor_among(InternalTopic::broker_count(image, 0));
-                let wanted_count = usize::from(wanted.unsigned_abs());
-                (replica_count < wanted_count).then_some(ShortTopic {
-                    name: internal.name,
-                    replica_count,
-                    wanted_count,
-                })
-            });
-        short.collect()
     }
 
     pub fn all(config: &ControllerConfig) -> Vec<InternalTopic> {

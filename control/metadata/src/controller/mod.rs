@@ -24,6 +24,7 @@ mod elect_leaders;
 mod elections;
 mod error;
 mod features;
+mod growth;
 mod handover;
 mod heartbeats;
 mod impairments;
@@ -68,7 +69,8 @@ pub use features::{
     serves_consumer_groups, serves_dead_letters, serves_share_groups, serves_streams_groups,
     transfers_leadership, unsupported_level,
 };
-pub use internal_topics::{InternalTopic, ShortTopic};
+pub use growth::{broker_count, short_topics, wanted_replica_count};
+pub use internal_topics::InternalTopic;
 pub use liveness::Liveness;
 pub use mirrors::{
     ADOPTS_SETTINGS, Completion, LedPartition, MIRROR_VERSION_FEATURE, MirrorChange, MirrorCommand,

@@ -20,6 +20,7 @@
 //! A partition's only replica never leaves the ISR. No other replica has the records, so marking it as
 //! eligible would add no information.
 
+use config::MinInsync;
 use engine::planted::{self, Bug};
 use uuid::Uuid;
 
@@ -67,7 +68,7 @@ pub(super) struct PartitionChange<'a> {
     id: PartitionId,
     before: &'a PartitionImage,
     /// `min.insync.replicas` of the topic.
-    min_insync_replicas: usize,
+    min_insync_replicas: MinInsync,
     pub(super) election: Election,
     pub(super) ranking: LeaderRanking,
     /// Replicas that report a broken link to the present leader.
@@ -101,7 +102,7 @@ impl<'a> PartitionChange<'a> {
         topic_id: Uuid,
         id: PartitionId,
         before: &'a PartitionImage,
-        min_insync_replicas: usize,
+        min_insync_replicas: MinInsync,
     ) -> Self {
         PartitionChange {
             topic_id,
@@ -231,7 +232,7 @@ impl<'a> PartitionChange<'a> {
     /// both judge each state alike, however late the leader sees it.
     pub(super) fn required(&self) -> usize {
         let original = self.replicas.iter().filter(|id| !self.adding.contains(id));
-        self.min_insync_replicas.min(original.count().max(1))
+        self.min_insync_replicas.required(original.count())
     }
 
     fn eligible(&self) -> Vec<BrokerId> {

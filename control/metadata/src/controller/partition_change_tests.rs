@@ -37,7 +37,8 @@ fn change(
     alive: &[i32],
     want: impl FnOnce(&mut PartitionChange<'_>),
 ) -> Option<PartitionImage> {
-    let mut change = PartitionChange::new(Uuid::nil(), PartitionId(0), before, min_insync_replicas);
+    let minimum = config::MinInsync::Set(min_insync_replicas);
+    let mut change = PartitionChange::new(Uuid::nil(), PartitionId(0), before, minimum);
     want(&mut change);
     let record = change.build(
         &ClusterImage::empty("cluster"),

@@ -11,6 +11,7 @@ use super::decider::{Context, Controller, Decision};
 use super::directories::DirectoryChoice;
 use super::elections::{Candidates, ElectionConfigs, Found};
 use super::error::ApiError;
+use super::growth;
 use super::partition_change::{Election, PartitionChange};
 use super::placement;
 use super::request::AlterPartitionReassignments;
@@ -38,6 +39,7 @@ impl Controller {
             let mut results = Vec::new();
             let mut seen = BTreeSet::new();
             for topic in request.topics {
+                let mut is_lowered = false;
                 for (partition, target) in topic.partitions {
                     let is_first = seen.insert((topic.name.clone(), partition));
                     let result = find(&topic.name, partition, image).and_then(|found| {
@@ -50,6 +52,8 @@ impl Controller {
                             None => cancel(found, image, &mut configs, &mut choice),
                         }?;
                         records.extend(change.map(Record::from));
+                        let present = found.2.original_replicas().count();
+                        is_lowered |= target.as_ref().is_some_and(|target| target.len() < present);
                         // The operator wins: from now on, the balancer neither throttles nor cancels the move.
                         let key = TopicIdPartition::new(found.0.id, partition);
                         records.extend(balance::forget_mark(image, key));
@@ -60,6 +64,9 @@ impl Controller {
                         partition,
                         result,
                     });
+                }
+                if is_lowered {
+                    records.extend(growth::forget_wanted(image, &topic.name));
                 }
             }
             Decision {

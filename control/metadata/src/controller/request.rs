@@ -61,7 +61,7 @@ pub struct NewTopic {
     pub name: String,
     /// -1: `num.partitions`.
     pub partition_count: i32,
-    /// -1: `default.replication.factor`.
+    /// -1: `default.replication.factor`, or else three as far as the cluster has brokers.
     pub replication_factor: i16,
     /// Replicas by partition; empty: the controller places them.
     pub assignments: Vec<(PartitionId, Vec<BrokerId>)>,

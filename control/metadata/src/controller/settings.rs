@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use config::{ControllerConfig, Overrides};
+use config::{ControllerConfig, MIN_INSYNC_REPLICAS, Overrides};
 use reactor::sync::lock;
 use types::{BrokerId, LeanSort};
 
@@ -21,6 +21,8 @@ pub(super) struct Settings {
     pub(super) session_timeouts: BTreeMap<BrokerId, Duration>,
     /// The longest `broker.heartbeat.interval.ms` of the nodes that are not fenced.
     pub(super) heartbeat_interval: Duration,
+    /// Whether every broker's leaders use the default of `min.insync.replicas`: none has the property, or an earlier release.
+    pub(super) all_default_min_insync: bool,
     nodes: Arc<BTreeMap<BrokerId, Arc<BrokerImage>>>,
 }
 
@@ -67,7 +69,11 @@ impl SettingsCache {
                 heartbeat_interval = heartbeat_interval.max(interval);
             }
         }
+        let with_default = nodes.iter().filter(|(node, values)| {
+            !node.is_dedicated_controller() && values.get(MIN_INSYNC_REPLICAS).is_some_and(String::is_empty)
+        });
         Settings {
+            all_default_min_insync: with_default.count() == image.brokers().len(),
             internal_topics: InternalTopic::all(&config),
             config,
             session_timeouts,

@@ -52,6 +52,8 @@ pub struct ClusterImage {
     pub(super) partition_count: usize,
     pub(super) replicas: ReplicaIndex,
     pub(super) configs: RedBlackTreeMapSync<ConfigResource, Arc<ConfigMap>>,
+    /// The value of [`config::WANTED_REPLICAS`] by topic, so that no image needs a pass over all configs.
+    pub(super) wanted_replicas: RedBlackTreeMapSync<Arc<str>, usize>,
     pub(super) features: Arc<BTreeMap<String, i16>>,
     pub(super) nodes: Arc<BTreeMap<BrokerId, Arc<BrokerImage>>>,
     pub(super) brokers: Arc<BTreeMap<BrokerId, Arc<BrokerImage>>>,
@@ -74,6 +76,7 @@ impl ClusterImage {
             partition_count: 0,
             replicas: ReplicaIndex::default(),
             configs: RedBlackTreeMapSync::new_sync(),
+            wanted_replicas: RedBlackTreeMapSync::new_sync(),
             features: Arc::default(),
             nodes: Arc::default(),
             brokers: Arc::default(),
@@ -176,6 +179,16 @@ impl ClusterImage {
     /// The configs set on the resource itself; `None` if there are none.
     pub fn config(&self, resource: &ConfigResource) -> Option<&Arc<ConfigMap>> {
         self.configs.get(resource)
+    }
+
+    /// The topic's [`config::WANTED_REPLICAS`].
+    pub fn wanted_replicas(&self, topic: &str) -> Option<usize> {
+        self.wanted_replicas.get(topic).copied()
+    }
+
+    /// The topics that have [`config::WANTED_REPLICAS`].
+    pub fn growing_topics(&self) -> impl Iterator<Item = &str> {
+        self.wanted_replicas.keys().map(|name| &**name)
     }
 
     /// All resources with configs, by kind and name.

@@ -235,6 +235,7 @@ impl ClusterImage {
                 self.collisions.insert_mut(key, names);
             }
         }
+        self.wanted_replicas.remove_mut(&*topic.name);
         let resource = ConfigResource::topic(&topic.name);
         if self.configs.remove_mut(&resource) {
             delta.configs.insert(resource);
@@ -300,6 +301,14 @@ impl ClusterImage {
                 if emptied {
                     self.configs.remove_mut(&resource);
                 }
+            }
+        }
+        if kind == ResourceKind::Topic && record.name == config::WANTED_REPLICAS {
+            let topic = record.resource_name.as_str();
+            if let Some(count) = record.value.as_ref().and_then(|text| text.trim().parse().ok()) {
+                self.wanted_replicas.insert_mut(topic.into(), count);
+            } else {
+                self.wanted_replicas.remove_mut(topic);
             }
         }
         // A change for all brokers makes each of them visit all its partitions.

@@ -38,6 +38,13 @@ impl TopicImage {
             .map_or(0, |partition| partition.replicas.len())
     }
 
+    /// Number of replicas of the partition with the most, without those that a reassignment is adding.
+    pub fn replica_count_max(&self) -> usize {
+        let partitions = self.partitions.values();
+        let counts = partitions.map(|partition| partition.original_replicas().count());
+        counts.max().unwrap_or(1)
+    }
+
     /// Whether brokers use the topic internally. Clients see it marked so.
     pub fn is_internal(&self) -> bool {
         matches!(

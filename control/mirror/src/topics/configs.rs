@@ -11,7 +11,8 @@
 //! | others | the topic's override. Inherited values only tune the source's brokers |
 
 use config::{
-    ConfigView, Detail, Overrides, Owner, REMOTE_STORAGE_ENABLE, TopicConfig, Value, is_local_to_mirror,
+    ConfigView, Detail, MIN_INSYNC_REPLICAS, MinInsync, Overrides, Owner, REMOTE_STORAGE_ENABLE, TopicConfig,
+    Value, is_local_to_mirror,
 };
 use types::LeanCollect;
 
@@ -37,8 +38,10 @@ pub enum Target<'a> {
         source_replication_factor: usize,
         is_tiered: bool,
     },
-    /// An existing mirror, with its overrides.
-    Existing(&'a Overrides),
+    Existing {
+        overrides: &'a Overrides,
+        replica_count: usize,
+    },
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -53,6 +56,7 @@ pub struct MirrorConfigs {
 /// The defaults and the features of this cluster.
 pub struct ConfigRules {
     defaults: Overrides,
+    min_insync: MinInsync,
     has_registry: bool,
 }
 
@@ -87,7 +91,6 @@ const COMPACTING: [&str; 2] = ["delete.retention.ms", "min.compaction.lag.ms"];
 /// The configs that [`compacts_as_much`] needs.
 pub const COMPACTION_CONFIGS: [&str; 3] = ["cleanup.policy", COMPACTING[0], COMPACTING[1]];
 
-const MIN_INSYNC: &str = "min.insync.replicas";
 const UNCLEAN: &str = "unclean.leader.election.enable";
 /// The value of a local limit that means: as the whole log.
 const AS_WHOLE_LOG: i64 = -2;
@@ -98,6 +101,7 @@ impl ConfigRules {
         let defaults = rows.into_iter().filter_map(|row| Some((row.name, row.value?)));
         ConfigRules {
             defaults: defaults.lean_collect(),
+            min_insync: view.election(&Overrides::new()).min_insync_replicas,
             has_registry,
         }
     }
@@ -105,10 +109,16 @@ impl ConfigRules {
     /// The omission of an unknown config lacks its value, which may be a secret.
     pub fn carry(&self, topic: &str, source: &[SourceConfig], target: Target<'_>) -> MirrorConfigs {
         let none = Overrides::new();
-        let existing = match target {
-            Target::Existing(overrides) => overrides,
-            Target::New { .. } => &none,
+        let (existing, replica_count) = match target {
+            Target::Existing {
+                overrides,
+                replica_count,
+            } => (overrides, replica_count),
+            Target::New {
+                replication_factor, ..
+            } => (&none, usize::from(replication_factor.unsigned_abs())),
         };
+        let default_minimum = self.min_insync.among(replica_count);
         let (mut followed, mut omissions) = (Overrides::new(), Vec::new());
         let mut omit = |name: &str, reason: &str| {
             omissions.push(Omission::of_topic(topic, format!("config {name}"), reason));
@@ -141,10 +151,12 @@ impl ConfigRules {
                 );
             }
         }
-        let local = self.local_of_new(source, &followed, target);
-        let here = if local.is_empty() { existing } else { &local };
+        let local = self.local_of_new(source, &followed, target, default_minimum);
+        let mut here = if local.is_empty() { existing } else { &local }.clone();
+        here.entry(MIN_INSYNC_REPLICAS.to_owned())
+            .or_insert_with(|| default_minimum.to_string());
         for config in source.iter().filter(|config| is_local_to_mirror(&config.name)) {
-            if let Some(reason) = self.why_local(config, here) {
+            if let Some(reason) = self.why_local(config, &here) {
                 omit(&config.name, reason);
             }
         }
@@ -198,7 +210,13 @@ impl ConfigRules {
     }
 
     /// `min.insync.replicas` and tiered storage of a new mirror. Afterwards they belong to this cluster's operator.
-    fn local_of_new(&self, source: &[SourceConfig], followed: &Overrides, target: Target<'_>) -> Overrides {
+    fn local_of_new(
+        &self,
+        source: &[SourceConfig],
+        followed: &Overrides,
+        target: Target<'_>,
+        default_minimum: usize,
+    ) -> Overrides {
         let mut local = Overrides::new();
         let Target::New {
             replication_factor,
@@ -210,7 +228,7 @@ impl ConfigRules {
         };
         let of_source = |name: &str| value_of(source, name).and_then(number);
         let here = |name: &str| self.effective(followed, name).and_then(number);
-        if let Some(minimum) = of_source(MIN_INSYNC) {
+        if let Some(minimum) = of_source(MIN_INSYNC_REPLICAS) {
             // A topic that took writes with one broker down must still do so.
             let has_spare = usize::try_from(minimum).is_ok_and(|minimum| minimum < source_replication_factor);
             let fitted = minimum
@@ -218,9 +236,11 @@ impl ConfigRules {
                 .max(1);
             let is_override = source
                 .iter()
-                .any(|config| config.name == MIN_INSYNC && config.is_override);
-            if is_override || Some(fitted) > here(MIN_INSYNC) {
-                local.insert(MIN_INSYNC.to_owned(), fitted.to_string());
+                .any(|config| config.name == MIN_INSYNC_REPLICAS && config.is_override);
+            let default = i64::try_from(default_minimum).unwrap_or(i64::MAX);
+            // A value that was lowered to the default is not stored, so that it rises when the mirror grows.
+            if fitted > default || (is_override && (fitted == minimum || fitted < default)) {
+                local.insert(MIN_INSYNC_REPLICAS.to_owned(), fitted.to_string());
             }
         }
         let policy = self.effective(followed, "cleanup.policy").unwrap_or_default();
@@ -260,9 +280,9 @@ impl ConfigRules {
             return None;
         }
         match name {
-            // The source was a mirror itself. Its mark is no setting that a user could miss.
-            config::MIRROR => None,
-            MIN_INSYNC if value.and_then(number) > own.and_then(number) => Some(
+            // The source was a mirror itself. Its state is no setting that a user could miss.
+            config::MIRROR | config::WANTED_REPLICAS => None,
+            MIN_INSYNC_REPLICAS if value.and_then(number) > own.and_then(number) => Some(
                 "The mirror has a lower value, which fits its replication factor or was set here. `ringlog config set` changes it.",
             ),
             REMOTE_STORAGE_ENABLE if value == Some("true") => Some(

@@ -9,7 +9,7 @@ pub use backoff::AdoptionBackoff;
 pub use configs::{COMPACTION_CONFIGS, ConfigRules, MirrorConfigs, SourceConfig, Target, compacts_as_much};
 pub use empty::{TopicContent, judge_empty};
 pub use verdict::{
-    NameConflict, TopicFacts, Verdict, judge, judge_taken, name_collides, replication_factor, source_deleted,
+    NameConflict, TopicFacts, Verdict, judge, judge_taken, name_collides, replication_factors, source_deleted,
 };
 
 /// The topic of the schema registry.

@@ -177,16 +177,22 @@ pub fn source_deleted(link: &MirrorLink) -> Problem {
     )
 }
 
-/// The replication factor of a new mirror. `replica_counts` are those of the source's partitions.
-pub fn replication_factor(
+/// The replication factor of a new mirror, and the one to which it grows. `replica_counts` are those of the source's partitions. No
+/// mirror gets fewer replicas than another new topic, unless the link says so.
+pub fn replication_factors(
     link: &MirrorLink,
     replica_counts: impl Iterator<Item = usize>,
+    default_factor: usize,
     broker_count: usize,
-) -> i16 {
+) -> (i16, i16) {
+    if let Some(factor) = link.replication_factor {
+        return (factor, factor);
+    }
     // A partition has additional replicas while it is reassigned.
-    let of_source = replica_counts.min().unwrap_or(1).min(broker_count).max(1);
-    link.replication_factor
-        .unwrap_or(i16::try_from(of_source).unwrap_or(i16::MAX))
+    let of_source = replica_counts.min().unwrap_or(1);
+    let wanted = of_source.max(default_factor.min(broker_count));
+    let factor = |count: usize| i16::try_from(count.max(1)).unwrap_or(i16::MAX);
+    (factor(wanted.min(broker_count)), factor(wanted))
 }
 
 #[cfg(test)]
@@ -331,12 +337,13 @@ mod tests {
     /// Breaks in production: a small cluster cannot create mirrors, or a reassignment on the source inflates them for good.
     #[test]
     fn the_replication_factor_fits_the_cluster() {
-        assert_eq!(replication_factor(&link(), [3, 5].into_iter(), 6), 3);
-        assert_eq!(replication_factor(&link(), [3].into_iter(), 2), 2);
+        assert_eq!(replication_factors(&link(), [4, 5].into_iter(), 3, 6), (4, 4));
+        assert_eq!(replication_factors(&link(), [1].into_iter(), 3, 6), (3, 3));
+        assert_eq!(replication_factors(&link(), [3].into_iter(), 2, 2), (2, 3));
         let chosen = MirrorLink {
             replication_factor: Some(3),
             ..link()
         };
-        assert_eq!(replication_factor(&chosen, [1].into_iter(), 3), 3);
+        assert_eq!(replication_factors(&chosen, [5].into_iter(), 4, 5), (3, 3));
     }
 }

@@ -58,7 +58,7 @@ lifecycle:
 {{- end }}
 {{- end }}
 
-{{/* A release with one voter has one replica of each partition by default, so no other pod could use the time. */}}
+{{/* A release with one voter mostly has one broker, so no other pod could use the time. */}}
 {{- define "ringlog.readinessDelay" -}}
 {{- if kindIs "invalid" .Values.readinessDelaySeconds }}{{ ternary 35 0 (gt (int .Values.voters) 1) }}
 {{- else }}{{ int .Values.readinessDelaySeconds }}

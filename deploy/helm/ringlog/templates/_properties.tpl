@@ -19,9 +19,11 @@
   "listener.security.protocol.map" (printf "INTERNAL:%s,EXTERNAL:%s" $protocol $protocol)
   "inter.broker.listener.name" "INTERNAL"
   "log.dirs" "/var/lib/kafka/data/log"
-  "default.replication.factor" (min 3 (len $voters))
-  "min.insync.replicas" (min 2 (len $voters))
 }}
+{{- /* A topic that is created before all pods have started must wait for them. With one voter, the defaults follow the brokers. */}}
+{{- if gt (len $voters) 1 }}
+{{- $_ := merge $all (dict "default.replication.factor" (min 3 (len $voters)) "min.insync.replicas" 2) }}
+{{- end }}
 {{- if .Values.tls.secretName }}
 {{- $_ := merge $all (dict
   "ringlog.control.tls" "required"

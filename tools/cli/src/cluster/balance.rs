@@ -184,7 +184,7 @@ mod tests {
         };
         let lines = View::lines_of(|view| add(view, &status, "COMMAND"));
         let expected = [
-            "the balancer is off: it moves replicas only for a decommission",
+            "the balancer is off: it moves replicas only for a decommission, or for a topic that grows",
             "",
             "no step is running or planned",
             "",

@@ -22,7 +22,7 @@ pub struct Create {
     /// Only copy the offsets of groups whose whole name matches this regular expression; can be repeated.
     #[arg(long = "group", value_name = "PATTERN")]
     groups: Vec<String>,
-    /// The number of replicas of new mirrors. By default that of the source, as far as this cluster has brokers.
+    /// The number of replicas of new mirrors. By default that of the source, or this cluster's default if that is higher.
     #[arg(long, short = 'r', value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
     /// Use tiered storage for new mirrors that are not compacted.

@@ -52,7 +52,7 @@ struct Restore {
     /// Restore into a test cluster whose brokers have ringlog.remote.read.only=true. The bucket is only read, and the old cluster goes on.
     #[arg(long)]
     drill: bool,
-    /// Replicas of each partition [default: as before, but at most the number of brokers].
+    /// Replicas of each partition [default: as before, or the cluster's default if that is higher; a smaller cluster adds them later].
     #[arg(long, short, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
     /// Restore the records without their ACLs. Required if the new cluster has no authorizer for them, if it lacks the ACLs of a single

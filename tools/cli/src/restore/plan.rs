@@ -1,7 +1,7 @@
 //! The plan of a restore. Making it changes nothing, and finds the changes that the new cluster would reject.
 
 use client::{Cluster, ConfigSource, NewTopic, Resource};
-use config::{RESTORED, Restored};
+use config::{RESTORED, Restored, WANTED_REPLICAS};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use metadata::controller::InternalTopic;
 use operations::listed;
@@ -148,10 +148,18 @@ impl Plan {
         // A schema registry refuses its topic without configs.
         let is_free =
             |name: &&str| *name != InternalTopic::SCHEMAS && !destination.topics.contains_key(*name);
-        let mut defaults = match old.iter().map(|topic| topic.saved.name.as_str()).find(is_free) {
-            Some(name) => cluster.validate_topic(probe(name)).await?,
-            None => Configs::new(),
-        };
+        let (mut defaults, default_factor) =
+            match old.iter().map(|topic| topic.saved.name.as_str()).find(is_free) {
+                Some(name) => {
+                    let without_factor = NewTopic {
+                        replication_factor: -1,
+                        ..probe(name)
+                    };
+                    let default_factor = cluster.replication_factor_of(without_factor).await?;
+                    (cluster.validate_topic(probe(name)).await?, default_factor)
+                }
+                None => (Configs::new(), None),
+            };
         // The restore of the brokers' configs changes these defaults before the topics are created.
         for saved in source
             .metadata
@@ -173,15 +181,19 @@ impl Plan {
             let had_uploads = uploads
                 .of(&old.saved.folder)
                 .filter(|_| action == Action::Restore);
+            let (saved_factor, mut configs) = (old.saved.replication_factor, old.configs(&defaults));
+            let fitting = saved_factor.min(broker_count).max(default_factor.unwrap_or(1));
+            if replication_factor.is_none() && fitting < saved_factor {
+                configs.insert(WANTED_REPLICAS.to_owned(), saved_factor.to_string());
+            }
             Ok(Ok(PlannedTopic {
                 gone: had_uploads
                     .filter(|index| old.partition(*index).is_none())
                     .collect(),
                 differing,
                 action,
-                replication_factor: replication_factor
-                    .unwrap_or(old.saved.replication_factor.min(broker_count)),
-                configs: old.configs(&defaults),
+                replication_factor: replication_factor.unwrap_or(fitting),
+                configs,
                 old,
             }))
         });
@@ -275,7 +287,7 @@ async fn differing(cluster: &Cluster, old: &OldTopic) -> Result<Vec<String>, Cli
         .into_iter()
         .filter(|config| match wanted.get(&config.name) {
             Some(value) => config.value.as_ref() != Some(value),
-            None => config.source == ConfigSource::Topic,
+            None => config.source == ConfigSource::Topic && config.name != WANTED_REPLICAS,
         });
     Ok(differing.map(|config| config.name).collect())
 }

@@ -15,7 +15,7 @@ pub struct Create {
     /// Number of partitions. -1: the broker's num.partitions.
     #[arg(long, short, value_name = "N", default_value_t = -1)]
     partitions: i32,
-    /// Replicas of each partition. -1: the broker's default.replication.factor.
+    /// Replicas of each partition. -1: default.replication.factor, or else three if the cluster has the brokers.
     #[arg(long, short, value_name = "N", default_value_t = -1)]
     replication_factor: i16,
     /// Brokers of each partition, with the preferred leader first, instead of the controller's choice:

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use client::{AddedReplicas, Cluster, DescribedTopic, Partition, Topic};
+use config::MinInsync;
 use operations::topic::describe::{COLUMNS, cells, configs, mark, partitions, tiers, to_json};
 use serde_json::json;
 
@@ -47,7 +48,14 @@ impl Filter {
     }
 
     /// As in Kafka's tool, `minimum` is the configured value, also for a partition with fewer replicas.
-    fn matches(self, added: &AddedReplicas, topic: &Topic, partition: &Partition, minimum: usize) -> bool {
+    fn matches(
+        self,
+        added: &AddedReplicas,
+        topic: &Topic,
+        partition: &Partition,
+        minimum: MinInsync,
+    ) -> bool {
+        let minimum = minimum.among(added.original_replicas(topic, partition).count());
         let in_sync = partition.isr.len();
         (self.under_replicated_partitions && added.lacks_replica(topic, partition))
             || (self.unavailable_partitions && !partition.is_available())
@@ -179,7 +187,7 @@ mod tests {
                     ..none
                 },
             ];
-            filter.map(|filter| filter.matches(&added, &topic, &partition, 2))
+            filter.map(|filter| filter.matches(&added, &topic, &partition, MinInsync::Set(2)))
         };
         let kinds = |leader, isr: &[i32]| selected(&[1, 2, 3], &[], leader, isr);
         assert_eq!(kinds(1, &[1, 2, 3]), [false, false, false, false]);

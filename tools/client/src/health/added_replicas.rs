@@ -37,16 +37,12 @@ impl AddedReplicas {
     }
 
     /// The in-sync replicas that `acks=all` needs: `min.insync.replicas`, or all original replicas if those are fewer.
-    pub(super) fn required(&self, topic: &Topic, partition: &Partition, min_insync_replicas: usize) -> usize {
-        min_insync_replicas.min(self.original_replicas(topic, partition).count())
+    pub(super) fn required(&self, topic: &Topic, partition: &Partition, minimum: config::MinInsync) -> usize {
+        minimum.required(self.original_replicas(topic, partition).count())
     }
 
     /// The partition's replicas, without those that a reassignment is adding.
-    pub(super) fn original_replicas(
-        &self,
-        topic: &Topic,
-        partition: &Partition,
-    ) -> impl Iterator<Item = i32> {
+    pub fn original_replicas(&self, topic: &Topic, partition: &Partition) -> impl Iterator<Item = i32> {
         let of_topic = self.0.get(&topic.name);
         let added = of_topic.and_then(|partitions| partitions.get(&partition.index));
         let replicas = partition.replicas.iter().copied();

@@ -65,7 +65,12 @@ fn rack_losses(seen: &Observation) -> Vec<Note> {
     let notes = loss.racks().into_iter().filter_map(|rack| {
         let partitions = reasons::partitions(seen, |topic, partition| {
             // A topic whose configs the user may not read needs at least one replica.
-            let minimum = || seen.min_insync_replicas.get(&topic.name).copied().unwrap_or(1);
+            let minimum = || {
+                seen.min_insync_replicas
+                    .get(&topic.name)
+                    .copied()
+                    .unwrap_or(config::MinInsync::Set(1))
+            };
             let original = || Vec::from_iter(seen.added_replicas.original_replicas(topic, partition));
             loss.shares_rack(&partition.replicas) && loss.fatal_racks(&original(), minimum()).contains(rack)
         });
@@ -209,7 +214,7 @@ mod tests {
                 is_internal: false,
                 partitions: vec![partition],
             }],
-            min_insync_replicas: [("t".to_owned(), 2)].into(),
+            min_insync_replicas: [("t".to_owned(), config::MinInsync::Set(2))].into(),
             ..Observation::default()
         }
     }

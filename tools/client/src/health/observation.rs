@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use config::{SettingDifference, SettingsComparison};
+use config::{MIN_INSYNC_REPLICAS, MinInsync, SettingDifference, SettingsComparison};
 use futures_util::future::{join, join4, join5};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
@@ -29,7 +29,6 @@ const FULL_BYTES: u64 = 512 << 20;
 const LOW_PERCENT: u64 = 10;
 /// Healthy voters fetch from the leader several times a second.
 const VOTER_SILENCE_MS: i64 = 2_000;
-const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 
 #[derive(Debug, Clone, Default)]
 pub struct Observation {
@@ -76,7 +75,7 @@ pub struct Observation {
     /// `None`: the cluster has no balancer, its controller is away, or the client may not ask.
     pub balancer: Option<balancer::Status>,
     /// `min.insync.replicas` of the topics that have an under-replicated partition, or two replicas of one in a rack.
-    pub min_insync_replicas: BTreeMap<String, usize>,
+    pub min_insync_replicas: BTreeMap<String, MinInsync>,
     /// The client may not describe the cluster or the configs of a topic, so some of the above is missing.
     pub lacks_permission: bool,
 }
@@ -372,7 +371,7 @@ impl Observation {
 }
 
 /// A topic's name, and its `min.insync.replicas` if the broker tells it.
-pub(super) type Minimum = (String, Result<Option<usize>, AskError>);
+pub(super) type Minimum = (String, Result<Option<MinInsync>, AskError>);
 
 pub(super) async fn min_insync_replicas(
     cluster: &Cluster,
@@ -395,7 +394,13 @@ pub(super) async fn min_insync_replicas(
             .configs
             .iter()
             .find(|config| &*config.name == MIN_INSYNC_REPLICAS);
-        let minimum: Option<usize> = config.and_then(|config| config.value.as_ref()?.parse().ok());
+        let minimum = config.and_then(|config| {
+            let is_default = config.config_source == config::ConfigSource::Default.code();
+            Some(MinInsync::described(
+                config.value.as_ref()?.parse().ok()?,
+                is_default,
+            ))
+        });
         let described = refused(format!("topic {topic}"), result.error_code, None);
         (topic, described.map(|()| minimum))
     });

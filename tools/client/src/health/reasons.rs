@@ -334,8 +334,8 @@ const RULES: &[Rule] = &[
         code: "internal_topics_unreplicated",
         status: Status::Healthy,
         problem: "internal topics with one replica, whose groups or transactions fail with one broker",
-        action: "add replicas with `ringlog reassign --topic TOPIC --replication-factor N`; on ringlog, \
-                 ringlog.balance=heal adds them by itself",
+        action: "ringlog adds replicas by itself, up to each topic's property (`ringlog cluster balance`); otherwise \
+                 use `ringlog reassign --topic TOPIC --replication-factor N`",
         find: |seen| {
             let is_exposed = |topic: &&Topic| {
                 seen.live_brokers.len() > 1 && topic.is_internal && topic.replication_factor() == Some(1)

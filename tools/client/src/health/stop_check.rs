@@ -162,7 +162,11 @@ fn is_serving(seen: &Observation, broker: i32) -> bool {
 
 /// Returns the partition's loss, and whether that would be less with all replicas in sync.
 fn partition_loss(seen: &Observation, nodes: &[i32], topic: &Topic, partition: &Partition) -> (Loss, bool) {
-    let minimum = seen.min_insync_replicas.get(&topic.name).copied().unwrap_or(1);
+    let minimum = seen
+        .min_insync_replicas
+        .get(&topic.name)
+        .copied()
+        .unwrap_or(config::MinInsync::Set(1));
     let required = seen.added_replicas.required(topic, partition, minimum);
     let loss_with = |remaining: usize| match remaining {
         0 => Loss::Leader,
@@ -232,7 +236,7 @@ mod tests {
                 is_internal: false,
                 partitions: vec![partition],
             }],
-            min_insync_replicas: [("t".to_owned(), 2)].into(),
+            min_insync_replicas: [("t".to_owned(), config::MinInsync::Set(2))].into(),
             ..Observation::default()
         };
         change(&mut seen);

@@ -119,7 +119,7 @@ mod tests {
                 is_internal: false,
                 partitions: vec![partition],
             }],
-            min_insync_replicas: [("t".to_owned(), 2)].into(),
+            min_insync_replicas: [("t".to_owned(), config::MinInsync::Set(2))].into(),
             ..Observation::default()
         };
         change(&mut seen);

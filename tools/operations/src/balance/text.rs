@@ -28,7 +28,10 @@ pub fn duty(settings: &BalanceSettings) -> String {
         settings.disk_percent
     );
     match settings.mode {
-        BalanceMode::Off => "the balancer is off: it moves replicas only for a decommission".to_owned(),
+        BalanceMode::Off => {
+            "the balancer is off: it moves replicas only for a decommission, or for a topic that grows"
+                .to_owned()
+        }
         BalanceMode::Heal => format!("the balancer heals: {healing}, and repairs racks"),
         BalanceMode::On => {
             format!("the balancer is on: {healing}, repairs racks, and balances leaders, bytes and traffic")
@@ -41,7 +44,7 @@ pub fn goal(goal: BalanceGoal) -> &'static str {
         BalanceGoal::Heal => "healing",
         BalanceGoal::Decommission => "the decommission",
         BalanceGoal::Disk => "the relief of full disks",
-        BalanceGoal::ReplicationFactor => "the replication of internal topics",
+        BalanceGoal::ReplicationFactor => "the growth of topics",
         BalanceGoal::Racks => "the repair of racks",
         BalanceGoal::Leaders => "the balance of leaders",
         BalanceGoal::Load => "the balance of load",

@@ -140,7 +140,7 @@ impl Cancel {
         throttle::clear_if_idle(cluster).await?;
         let warning = (balancer_count > 0).then(|| {
             format!(
-                "this includes {} of the balancer, which will plan again; to stop it, set ringlog.balance=off or cancel the decommission",
+                "this includes {} of the balancer, which will plan again; to stop it, set ringlog.balance=off, cancel the decommission, or give a topic that grows ringlog.balance.exclude=true",
                 number::counted(balancer_count, "move")
             )
         });

@@ -10,7 +10,9 @@ use config::{
     is_local_to_mirror, is_losing_lead,
 };
 use futures_util::{StreamExt, stream};
-use metadata::controller::{SYNC_PARTITIONS_MAX, SourceTopic, mirror_fence, mirror_mark, mirror_topics};
+use metadata::controller::{
+    SYNC_PARTITIONS_MAX, SourceTopic, broker_count, mirror_fence, mirror_mark, mirror_topics,
+};
 use metadata::image::{ClusterImage, ConfigResource, ResourceKind};
 use mirror::topics::{
     self as rules, ConfigRules, NameConflict, SCHEMAS, SourceConfig, Target, TopicFacts, Verdict,
@@ -39,6 +41,9 @@ pub(super) struct Plan<'a> {
     link: &'a MirrorLink,
     image: &'a ClusterImage,
     rules: ConfigRules,
+    broker_count: usize,
+    /// The replicas that a new topic gets without a count.
+    default_factor: usize,
     /// The topics whose configs are needed.
     wanted: Vec<&'a Topic>,
     /// The topics whose name another local topic has.
@@ -66,6 +71,7 @@ impl<'a> Plan<'a> {
         refresh: &ConfigRefresh,
     ) -> Plan<'a> {
         let has_registry = node.config.registry.is_some();
+        let broker_count = broker_count(image, 0);
         let mut plan = Plan {
             growth: Vec::new(),
             changes: Vec::new(),
@@ -76,6 +82,8 @@ impl<'a> Plan<'a> {
             link,
             image,
             rules: with_view(node, image, |view| ConfigRules::new(view, has_registry)),
+            broker_count,
+            default_factor: node.config.controller.replication_factor_among(broker_count),
             wanted: Vec::new(),
             taken: Vec::new(),
             contested: Vec::new(),
@@ -250,28 +258,25 @@ impl<'a> Plan<'a> {
         let mut change = self.change(topic, local.as_ref());
         let overrides = image.config(&ConfigResource::topic(name));
         let overrides = overrides.map_or(&none, |overrides| &**overrides);
-        let wanted_factor = change.topic.replication_factor;
-        let empty = image.topic_by_name(name).filter(|_| self.empty.contains(name));
+        let existing = image.topic_by_name(name);
+        let empty = existing.filter(|_| self.empty.contains(name));
         if let Some(count) =
             empty.and_then(|empty| empty.partitions.values().map(|one| one.replicas.len()).min())
         {
             change.topic.replication_factor = i16::try_from(count).unwrap_or(i16::MAX);
         }
         let target = match local {
-            Some(_) if empty.is_none() => Target::Existing(overrides),
+            Some(_) if empty.is_none() => Target::Existing {
+                overrides,
+                replica_count: existing.map_or(1, |existing| existing.replica_count_max()),
+            },
             Some(_) | None => Target::New {
                 replication_factor: change.topic.replication_factor,
                 source_replication_factor: replica_counts(topic).min().unwrap_or(1),
                 is_tiered: self.link.is_tiered,
             },
         };
-        let mut carried = self.rules.carry(name, &configs, target);
-        if change.topic.replication_factor < wanted_factor {
-            let reason = "An empty local topic with fewer replicas becomes the mirror. Delete it here, and the link creates it anew.";
-            carried
-                .omissions
-                .push(Omission::of_topic(name, "the replication factor", reason));
-        }
+        let carried = self.rules.carry(name, &configs, target);
         self.outcome.findings_of(name).omissions = carried.omissions;
         if change.topic.partition_count as usize >= topic.partitions.len() {
             self.outcome.current.insert(name.to_owned());
@@ -294,13 +299,19 @@ impl<'a> Plan<'a> {
         let mark = local.and_then(|local| local.mark.as_ref());
         let is_own = mark.is_some_and(|mark| mark.link_id == self.link.id);
         let epochs = topic.partitions.iter().map(|partition| partition.leader_epoch);
-        let broker_count = self.image.brokers().len();
+        let (replication_factor, wanted_replication_factor) = rules::replication_factors(
+            self.link,
+            replica_counts(topic),
+            self.default_factor,
+            self.broker_count,
+        );
         Change {
             topic: SourceTopic {
                 name: topic.name.clone(),
                 source_topic_id: topic.id,
                 partition_count: i32::try_from(present_count + new_partition_count).unwrap_or(i32::MAX),
-                replication_factor: rules::replication_factor(self.link, replica_counts(topic), broker_count),
+                replication_factor,
+                wanted_replication_factor,
                 source_epoch: LeaderEpoch(epochs.fold(0, i32::max)),
                 configs: None,
                 local_configs: Vec::new(),
@@ -345,11 +356,12 @@ pub(super) fn with_view<T>(node: &Node, image: &ClusterImage, read: impl FnOnce(
     let none = Overrides::new();
     let all_brokers = image.config(&ConfigResource::all_brokers());
     let this_broker = image.config(&ConfigResource::new(ResourceKind::Broker, &node.id.to_string()));
-    read(ConfigView::new(
+    let view = ConfigView::new(
         &node.config,
         all_brokers.map_or(&none, |configs| &**configs),
         this_broker.map_or(&none, |configs| &**configs),
-    ))
+    );
+    read(view.among(broker_count(image, 0)))
 }
 
 pub fn source_config(entry: ConfigEntry) -> SourceConfig {

@@ -204,6 +204,7 @@ mod tests {
                     source_topic_id: Uuid::nil(),
                     partition_count: 1,
                     replication_factor: 1,
+                    wanted_replication_factor: 1,
                     source_epoch: LeaderEpoch(0),
                     configs: None,
                     local_configs: Vec::new(),

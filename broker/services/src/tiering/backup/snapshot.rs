@@ -72,19 +72,13 @@ fn saved_topic(node: &Node, image: &ClusterImage, topic: &TopicImage) -> SavedTo
     };
     let mut inherited = retention(&config);
     inherited.retain(|name, _| !own.contains_key(name));
-    // A reassignment adds replicas to a partition for a while.
-    let replica_counts = topic.partitions.values().map(|partition| {
-        let replicas = partition.replicas.iter();
-        replicas
-            .filter(|replica| !partition.adding_replicas.contains(replica))
-            .count()
-    });
+    let wanted_count = image.wanted_replicas(&topic.name).unwrap_or(0);
     SavedTopic {
         name: topic.name.to_string(),
         folder: topic_folder(&node.cluster_id, &topic.name, topic.id, &config).to_string(),
         records,
         partition_count: i32::try_from(topic.partition_count()).unwrap_or(i32::MAX),
-        replication_factor: i16::try_from(replica_counts.max().unwrap_or(1)).unwrap_or(i16::MAX),
+        replication_factor: i16::try_from(topic.replica_count_max().max(wanted_count)).unwrap_or(i16::MAX),
         configs: saved_configs(&resource, own).values,
         inherited,
     }

@@ -79,14 +79,14 @@ fn revert(
         partition.isr.iter().partition(|member| adding.contains(member));
     let minimum = configs.of(found.0).min_insync_replicas;
     let original_count = partition.original_replicas().count();
-    let mut replaced = match minimum > original_count {
+    let required = minimum.required(original_count);
+    let mut replaced = match minimum.required(original_count + 1) > required {
         // One more replica would raise the required number above the ISR. So each one that stays replaces an original one.
         true => Vec::from_iter(partition.original_replicas()),
         false => removing.clone(),
     };
     replaced.retain(|replica| !partition.isr.contains(replica));
     replaced.lean_sort_by_key(|replica| (may_be_complete(partition, *replica), !removing.contains(replica)));
-    let required = minimum.min(original_count).max(1);
     let room = replaced.len() + adding.len().saturating_sub(removing.len());
     kept.truncate(required.saturating_sub(original_isr.len()).min(room));
     replaced.truncate(kept.len());

@@ -18,7 +18,7 @@ impl Controller {
         image: &ClusterImage,
     ) -> Result<Decision, ApiError> {
         let mut results = Vec::new();
-        let mut records = match command {
+        let records = match command {
             BalanceCommand::Start(steps) => self.start_steps(context, steps, image, &mut results),
             BalanceCommand::Cancel(moves) => self.cancel_moves(moves, image, &mut results),
             BalanceCommand::Sweep => self.sweep(image),
@@ -32,8 +32,6 @@ impl Controller {
             } => throttles::note(context.wall_clock, bytes_per_second, brokers, &topics, image),
             BalanceCommand::RemoveThrottles => throttles::remove(context.wall_clock, image)?,
         };
-        // An internal topic that has grown gets a higher min.insync.replicas.
-        self.follow_configs(context, image, &mut records)?;
         Ok(Decision {
             response: Response::Balance(results),
             records,

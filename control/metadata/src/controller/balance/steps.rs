@@ -63,8 +63,8 @@ impl Controller {
                     false => Err(named_twice()),
                 });
             }
-            let raised = self.raise_min_insync_replicas(&batch.replaced, image);
-            batch.records.extend(raised);
+            let finished = super::sweep::finish_growth(&batch.replaced, image);
+            batch.records.extend(finished);
             batch.records
         })
     }

@@ -12,11 +12,9 @@ use super::state::{self, DECOMMISSIONS, MARKS, THROTTLES};
 use crate::controller::decider::Controller;
 use crate::controller::elections::{self, Candidates};
 use crate::controller::partition_change::Election;
-use crate::controller::{config_state, configs};
-use crate::image::{ClusterImage, ConfigResource};
+use crate::controller::{config_state, growth};
+use crate::image::ClusterImage;
 use crate::record::Record;
-
-const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 
 enum Leftover<'a> {
     EndedMark(TopicIdPartition, MoveMark),
@@ -50,7 +48,7 @@ impl Controller {
         if self.changes_leaders(image) {
             records.extend(self.elect_after_moves(&ended, image));
         }
-        records.extend(self.raise_min_insync_replicas(&ended, image));
+        records.extend(finish_growth(&ended, image));
         records
     }
 
@@ -72,33 +70,21 @@ impl Controller {
             changes.collect()
         })
     }
+}
 
-    /// An internal topic of a small cluster was created with a lower minimum. It gets the one that fits its shortest partition.
-    pub(super) fn raise_min_insync_replicas(
-        &self,
-        ended: &[(TopicIdPartition, MoveMark)],
-        image: &ClusterImage,
-    ) -> Vec<Record> {
-        let grown = ended
-            .iter()
-            .filter(|(_, mark)| mark.goal == BalanceGoal::ReplicationFactor);
-        let grown: BTreeSet<Uuid> = grown.map(|(key, _)| key.topic_id).lean_collect();
-        let settings = self.settings(image);
-        let raised = settings.internal_topics.iter().filter_map(|internal| {
-            let topic = image.topic_by_name(internal.name)?;
-            if !grown.contains(&topic.id) {
-                return None;
-            }
-            let partitions = topic.partitions.values();
-            let counts = partitions.map(|partition| partition.original_replicas().count());
-            let wanted = internal.min_insync_among(counts.min()?)?;
-            let resource = ConfigResource::topic(internal.name);
-            let present: i16 = image.config(&resource)?.get(MIN_INSYNC_REPLICAS)?.parse().ok()?;
-            (present < wanted)
-                .then(|| configs::record(&resource, MIN_INSYNC_REPLICAS, Some(wanted.to_string())))
-        });
-        raised.collect()
+/// Ends the growth of topics whose shortest partition has the wanted replicas.
+pub(super) fn finish_growth(ended: &[(TopicIdPartition, MoveMark)], image: &ClusterImage) -> Vec<Record> {
+    let grown = ended
+        .iter()
+        .filter(|(_, mark)| mark.goal == BalanceGoal::ReplicationFactor);
+    let grown: BTreeSet<Uuid> = grown.map(|(key, _)| key.topic_id).lean_collect();
+    let mut records = Vec::new();
+    for topic in grown.into_iter().filter_map(|id| image.topic(id)) {
+        if image.wanted_replicas(&topic.name) <= Some(growth::fewest_replicas(image, &topic.name)) {
+            records.extend(growth::forget_wanted(image, &topic.name));
+        }
     }
+    records
 }
 
 fn leftovers(image: &ClusterImage) -> impl Iterator<Item = Leftover<'_>> {

@@ -79,6 +79,9 @@ pub struct SourceTopic {
     pub partition_count: i32,
     /// Applies only to a new mirror.
     pub replication_factor: i16,
+    /// A new mirror grows to this if it is higher. Releases up to 0.7.0 neither send nor read it.
+    #[serde(default)]
+    pub wanted_replication_factor: i16,
     /// The highest leader epoch of the source's partitions.
     pub source_epoch: LeaderEpoch,
     /// The configs that follow the source; all others of that kind are removed. `None`: no change, and no new mirror.

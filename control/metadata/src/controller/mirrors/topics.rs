@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use config::{
-    Change, MirrorPhase, MirrorSelection, MirrorTopic, Overrides, Resource, is_local_to_mirror,
-    is_losing_lead, lead_over,
+    Change, MirrorPhase, MirrorSelection, MirrorTopic, Overrides, Resource, WANTED_REPLICAS,
+    is_local_to_mirror, is_losing_lead, lead_over,
 };
 use types::{ErrorCode, LeaderEpoch, LeanCollect};
 
@@ -113,11 +113,17 @@ impl TopicSync<'_, '_> {
                         configs.push((name.clone(), value.clone()));
                     }
                 }
-                self.adopt(context, local, &mark, source, &configs)
+                self.adopt(context, local, &mark, source, &configs)?;
             }
-            Some(local) => self.adopt(context, local, &mark, source, followed),
-            None => self.create(context, &mark, source, followed),
+            Some(local) => return self.adopt(context, local, &mark, source, followed),
+            None => self.create(context, &mark, source, followed)?,
         }
+        if source.wanted_replication_factor > source.replication_factor {
+            let wanted = Some(source.wanted_replication_factor.to_string());
+            let record = configs::record(&ConfigResource::topic(&source.name), WANTED_REPLICAS, wanted);
+            self.draft.records.push(record);
+        }
+        Ok(())
     }
 
     fn create(

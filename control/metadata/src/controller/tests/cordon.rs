@@ -173,10 +173,7 @@ fn an_internal_topic_uses_cordoned_brokers_only_if_it_needs_them() {
             .iter()
             .for_each(|id| order_decommission(&mut cluster, *id));
         auto_create(&mut cluster, InternalTopic::OFFSETS);
-        assert_eq!(
-            InternalTopic::short_of_replicas(&cluster.config, &cluster.image),
-            []
-        );
+        assert_eq!(short_topics(&cluster.config, &cluster.image).next(), None);
         brokers_of(&cluster, InternalTopic::OFFSETS)
     };
     assert_eq!(placed(4, &[4], &[]), (vec![1, 2, 3], vec![1, 2, 3]));

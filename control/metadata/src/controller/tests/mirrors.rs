@@ -55,6 +55,7 @@ fn source(name: &str, partition_count: i32) -> SourceTopic {
         source_topic_id: SOURCE_TOPIC_ID,
         partition_count,
         replication_factor: 3,
+        wanted_replication_factor: 3,
         source_epoch: LeaderEpoch(40),
         configs: Some(pairs(&[("retention.ms", "-1")])),
         local_configs: pairs(&[("min.insync.replicas", "2")]),

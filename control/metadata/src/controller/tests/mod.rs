@@ -31,6 +31,7 @@ mod log_comparison;
 mod mirrors;
 mod placement;
 mod reassignments;
+mod replica_counts;
 mod roles;
 mod tiering;
 mod topics;

@@ -264,20 +264,16 @@ fn internal_topic_waits_for_voters_that_have_not_registered() {
     assert_eq!(first_transaction(&mut cluster), Some((3, "2".to_owned())));
 }
 
-/// Breaks in production: a cluster has grown, and nobody learns that the loss of one disk loses all transactions.
+/// Breaks in production: a cluster has grown, and the loss of one disk still loses all transactions.
 #[test]
 fn internal_topic_of_a_smaller_cluster_is_reported() {
     let mut cluster = Cluster::new(1, "");
-    let short = |cluster: &Cluster| InternalTopic::short_of_replicas(&cluster.config, &cluster.image);
+    let short =
+        |cluster: &Cluster| Vec::from_iter(short_topics(&cluster.config, &cluster.image).map(str::to_owned));
     assert_eq!(first_transaction(&mut cluster), Some((1, "1".to_owned())));
-    assert_eq!(short(&cluster), []);
+    assert!(short(&cluster).is_empty());
     for id in 2..=4 {
         cluster.register(id, 1, PreviousShutdown::Clean);
     }
-    let expected = ShortTopic {
-        name: InternalTopic::TRANSACTIONS,
-        replica_count: 1,
-        wanted_count: 3,
-    };
-    assert_eq!(short(&cluster), [expected]);
+    assert_eq!(short(&cluster), [InternalTopic::TRANSACTIONS]);
 }

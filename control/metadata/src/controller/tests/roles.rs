@@ -57,7 +57,7 @@ fn dedicated() -> Cluster {
 #[test]
 fn topics_are_placed_by_the_brokers_and_their_shards() {
     let mut cluster = dedicated();
-    assert_eq!(InternalTopic::broker_count(&cluster.image, 3), 2);
+    assert_eq!(broker_count(&cluster.image, 3), 2);
     cluster.create_one(new_topic("t", 8, 2)).expect("created");
     let leaders = (0..8).map(|index| (cluster.shape("t", index).0, index % 4));
     assert_eq!(std::collections::BTreeSet::from_iter(leaders).len(), 8);
@@ -139,6 +139,16 @@ fn a_dedicated_controller_decides_by_the_settings_of_the_brokers() {
         .expect("within the brokers' limit");
     assert!(!cluster.controller.settings(&cluster.image).config.deletes_topics);
     assert_eq!(differences(&cluster), Vec::<String>::new());
+}
+
+/// Breaks in production: controllers count as brokers, or the brokers' wish for one replica is taken for the default.
+#[test]
+fn a_dedicated_controller_tells_a_factor_of_one_from_an_unset_one() {
+    let one = "default.replication.factor=1";
+    assert_eq!(auto_create(&mut of_files("", &[""; 2]), "a").1, 2);
+    assert_eq!(auto_create(&mut of_files("", &[""; 4]), "a").1, 3);
+    assert_eq!(auto_create(&mut of_files("", &[one; 4]), "a").1, 1);
+    assert_eq!(auto_create(&mut of_files(one, &[""; 4]), "a").1, 1);
 }
 
 #[test]

@@ -155,7 +155,11 @@ fn overrides_follow_or_are_listed() {
 fn durability_is_never_weaker_than_on_the_source() {
     let page_cache = overrides(&[("ringlog.durability", "page-cache")]);
     let flushed = [("flush.messages", "1")];
-    let carried = rules("").carry("t", &source(&flushed, &[]), Target::Existing(&page_cache));
+    let existing = Target::Existing {
+        overrides: &page_cache,
+        replica_count: 3,
+    };
+    let carried = rules("").carry("t", &source(&flushed, &[]), existing);
     assert_eq!(carried.followed, pinned(&flushed));
     let carried = rules("unclean.leader.election.enable=true").carry("t", &source(&[], &[]), NEW);
     assert_eq!(carried.followed, pinned(&[(UNCLEAN, "false")]));
@@ -175,13 +179,28 @@ fn durability_is_never_weaker_than_on_the_source() {
 #[test]
 fn min_insync_replicas_fit_the_replication_factor() {
     let carry = |minimum: &str, factor| {
-        rules("").carry("t", &source(&[(MIN_INSYNC, minimum)], &[]), new(factor, false))
+        rules("").carry(
+            "t",
+            &source(&[(MIN_INSYNC_REPLICAS, minimum)], &[]),
+            new(factor, false),
+        )
     };
-    assert_eq!(carry("2", 3).local, overrides(&[(MIN_INSYNC, "2")]));
-    assert!(carry("2", 3).omissions.is_empty());
-    assert_eq!(carry("3", 2).local, overrides(&[(MIN_INSYNC, "2")]));
+    assert!(carry("2", 3).local.is_empty() && carry("2", 3).omissions.is_empty());
+    assert_eq!(carry("3", 3).local, overrides(&[(MIN_INSYNC_REPLICAS, "3")]));
+    // The topic's own value is kept. One that had to be lowered is left to the default, which rises when the mirror grows.
+    let own = |minimum: &str, factor| {
+        let source = source(&[], &[(MIN_INSYNC_REPLICAS, minimum)]);
+        rules("").carry("t", &source, new(factor, false)).local
+    };
+    assert_eq!(own("1", 3), overrides(&[(MIN_INSYNC_REPLICAS, "1")]));
+    assert_eq!(own("2", 3), overrides(&[(MIN_INSYNC_REPLICAS, "2")]));
+    assert!(own("2", 1).is_empty());
+    assert_eq!(carry("3", 2).local, overrides(&[(MIN_INSYNC_REPLICAS, "2")]));
     let lowered = carry("2", 2);
-    assert_eq!((lowered.local.len(), omitted(&lowered)), (0, vec![MIN_INSYNC]));
+    assert_eq!(
+        (lowered.local.len(), omitted(&lowered)),
+        (0, vec![MIN_INSYNC_REPLICAS])
+    );
 }
 
 /// Breaks in production: the controller rejects a tiered mirror, or the mirror fills the disks.

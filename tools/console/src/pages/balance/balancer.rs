@@ -150,7 +150,7 @@ fn mode_dialog(visit: &Visit, mode: BalanceMode) -> Html {
     let modes = [BalanceMode::Off, BalanceMode::Heal, BalanceMode::On].map(text::mode);
     let choice = form::select("mode", text::mode(mode), modes.map(|word| (word, word)));
     let fields = html! {
-        p { code { "off" } " moves replicas only for a decommission, and cancels the balancer's other moves." }
+        p { code { "off" } " moves replicas only for a decommission or a topic that grows, and cancels the balancer's other moves." }
         p { code { "heal" } " also replaces the replicas of dead brokers and disks, relieves full disks, and repairs racks." }
         p { code { "on" } " also balances leaders, bytes and traffic." }
         (form::field("Mode", choice, "It applies to the whole cluster at once."))

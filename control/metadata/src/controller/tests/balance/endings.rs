@@ -145,3 +145,51 @@ fn an_internal_topic_that_has_grown_gets_its_minimum_of_replicas() {
         );
     }
 }
+
+/// Two brokers join a cluster whose only one has the topic `t`, which wants three replicas.
+fn outgrown() -> Cluster {
+    let mut cluster = Cluster::new(0, "");
+    join(&mut cluster, 1, None);
+    let topic = with_config(new_topic("t", 1, 1), config::WANTED_REPLICAS, Some("3"));
+    cluster.create_one(topic).expect("created");
+    assert_eq!(short_topics(&cluster.config, &cluster.image).next(), None);
+    (2..=3).for_each(|id| join(&mut cluster, id, None));
+    assert_eq!(short_topics(&cluster.config, &cluster.image).next(), Some("t"));
+    cluster
+}
+
+/// Breaks in production: a topic that was restored on the first broker stays there, unless an operator switches the balancer on.
+#[test]
+fn a_topic_remembers_its_replicas_until_it_has_them() {
+    let mut cluster = outgrown();
+    let changed = cluster.alter(2, "t", &[(config::WANTED_REPLICAS, 0, Some("2"))]);
+    assert_eq!(changed.map_err(|error| error.code), Err(ErrorCode::InvalidConfig));
+    for (target, added, wanted) in [(&[1, 2][..], 2, Some(3)), (&[1, 2, 3][..], 3, None)] {
+        assert_eq!(
+            start(&mut cluster, ReplicationFactor, to(target, &[added])),
+            Ok(())
+        );
+        cluster.set_isr("t", 0, target);
+        sweep(&mut cluster);
+        assert_eq!(cluster.image.wanted_replicas("t"), wanted);
+    }
+}
+
+/// Breaks in production: the balancer adds the replicas again that an operator has removed.
+#[test]
+fn a_lower_replication_factor_ends_the_growth() {
+    let mut cluster = outgrown();
+    assert_eq!(start(&mut cluster, ReplicationFactor, to(&[1, 2], &[2])), Ok(()));
+    cluster.set_isr("t", 0, &[1, 2]);
+    let request = AlterPartitionReassignments {
+        topics: vec![TopicReassignments {
+            name: "t".to_owned(),
+            partitions: vec![(PartitionId(0), Some(ids(&[1])))],
+        }],
+        allow_replication_factor_change: true,
+    };
+    cluster
+        .call(Request::AlterPartitionReassignments(request))
+        .expect("decided");
+    assert_eq!(short_topics(&cluster.config, &cluster.image).next(), None);
+}

@@ -214,3 +214,16 @@ fn a_topic_is_adopted_once() {
         (false, 0)
     );
 }
+
+/// Breaks in production: a mirror that began in a small cluster keeps too few replicas when the other brokers arrive.
+#[test]
+fn a_mirror_remembers_the_replicas_that_it_lacks() {
+    let mut cluster = linked(&["whole"]);
+    let short = SourceTopic {
+        wanted_replication_factor: 5,
+        ..source("short", 1)
+    };
+    cluster.mirror_twice(MirrorChange::SyncTopics(vec![short]));
+    let wanted = ["whole", "short"].map(|topic| cluster.image.wanted_replicas(topic));
+    assert_eq!(wanted, [None, Some(5)]);
+}
