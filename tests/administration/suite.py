@@ -1,4 +1,5 @@
-"""Administers three brokers with Kafka's own tools, librdkafka, franz-go's kadm, sarama and `ringlog`.
+"""Administers three brokers with Kafka's own tools, librdkafka, franz-go's kadm, sarama and `ringlog`. The part durability tests the
+default replicas of topics.
 
 RINGLOG_TEST_STORE=quorum selects another store than etcd. Most of these tests do not depend on the store. quorum.py tests the voters of
 a quorum, and controllers.py dedicated controllers, in clusters of their own. RINGLOG_TEST_PART chooses among tools, quorum, controllers
@@ -12,6 +13,7 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
 
 import controllers
+import durability
 import parts
 import quorum
 import reassign_command
@@ -48,5 +50,6 @@ def run(t):
     if TARGET == "ringlog":  # Kafka's test clusters have their voters in the properties, which cannot change
         runs |= {"quorum": quorum.run, "controllers": controllers.run}
         long_runs = {"long_controllers": controllers.run_long}
+        runs["durability"] = durability.run
     for part in parts.chosen(t, list(runs), list(long_runs)):
         (runs | long_runs)[part](t)

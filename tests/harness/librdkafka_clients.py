@@ -51,6 +51,15 @@ def write(topic, count, codec="none", size=20):
     assert producer.flush(SECONDS) == 0 and not failures, failures
 
 
+def try_write(topic):
+    """Sends one record with acks=all, without a retry. Returns the name of its error, if it has one."""
+    errors = []
+    producer = Producer(SETTINGS | {"acks": "all", "retries": 0})
+    producer.produce(topic, "once", on_delivery=lambda error, _: errors.append(error and error.name()))
+    assert producer.flush(SECONDS) == 0
+    return errors[0]
+
+
 def begin(name, topic, values, partition=0):
     """The transactional producer `name` writes these values, and leaves its transaction open."""
     if name not in producers:
