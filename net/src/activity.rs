@@ -58,6 +58,8 @@ pub enum Question {
     WrongAddress,
     /// Gets a [`config::SettingsComparison`] of all live brokers. Needs DESCRIBE_CONFIGS on the cluster.
     Settings,
+    /// Gets a [`BrokerSetup`](crate::setup::BrokerSetup). Needs DESCRIBE and DESCRIBE_CONFIGS on the cluster.
+    Setup,
     /// Gets a [`LogPage`](crate::metadata_log::LogPage) that begins at this offset. Needs CLUSTER_ACTION, as a fetch of that log does.
     MetadataLog { from: i64 },
     /// Gets an [`Unread`](crate::lag::Unread) for each cursor, or `null` if the broker does not lead the partition. Topics without

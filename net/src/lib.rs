@@ -47,6 +47,7 @@ pub mod produce;
 pub mod registry;
 pub mod sasl;
 pub mod service_admin;
+pub mod setup;
 pub mod share_fetch;
 pub mod source_commit;
 pub mod stalls;

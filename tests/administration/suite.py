@@ -2,8 +2,8 @@
 default replicas of topics.
 
 RINGLOG_TEST_STORE=quorum selects another store than etcd. Most of these tests do not depend on the store. quorum.py tests the voters of
-a quorum, and controllers.py dedicated controllers, in clusters of their own. RINGLOG_TEST_PART chooses among tools, quorum, controllers
-and long_controllers. The last one, with the move from combined nodes, runs only with --thorough.
+a quorum, controllers.py dedicated controllers, and checklist.py `cluster check`, in clusters of their own. RINGLOG_TEST_PART chooses among
+tools, quorum, controllers, checklist and long_controllers. The last one, with the move from combined nodes, runs only with --thorough.
 """
 
 import os
@@ -12,6 +12,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
 
+import checklist
 import controllers
 import durability
 import parts
@@ -48,7 +49,7 @@ def with_tools(t):
 def run(t):
     runs, long_runs = {"tools": with_tools}, {}
     if TARGET == "ringlog":  # Kafka's test clusters have their voters in the properties, which cannot change
-        runs |= {"quorum": quorum.run, "controllers": controllers.run}
+        runs |= {"quorum": quorum.run, "controllers": controllers.run, "checklist": checklist.run}
         long_runs = {"long_controllers": controllers.run_long}
         runs["durability"] = durability.run
     for part in parts.chosen(t, list(runs), list(long_runs)):

@@ -16,7 +16,7 @@ from pathlib import Path
 import evidence
 from broker import RINGLOG, ROOT, Broker
 from cluster import Metadata
-from suite import TIMEOUT_SECONDS, wait_until
+from suite import TIMEOUT_SECONDS, command, wait_until
 from wire import Closed, Wire
 
 DOCUMENTS = [ROOT / "README.md", *(ROOT / "docs/operate" / name for name in ["cluster.md", "tiered-storage.md", "schema-registry.md"])]
@@ -99,6 +99,10 @@ def judge_cluster(shell):
         return sorted(seen.brokers) == [1, 2, 3] and replicas and all(sorted(isr) == [1, 2, 3] for isr in replicas)
 
     wait_until(spread, "the topic on three brokers")
+    # A busy machine can fence a broker for a moment, and the checks are then unknown.
+    check = [RINGLOG, "cluster", "check", "replicas", "guarantees"]
+    code, said, _ = wait_until(lambda: (done := command(check, check=False))[0] != 4 and done, "the answers of all brokers")
+    assert code == 0, said
 
 
 def first_hour(t):

@@ -55,6 +55,7 @@ PRINTING = {
     "cluster info": [],
     "cluster store": [],
     "cluster health": [],
+    "cluster check": ["settings"],
     "cluster brokers": [],
     "cluster activity": [],
     "cluster clients": [],

@@ -52,6 +52,10 @@ def new_cluster(machines, store):
     machines.start_brokers(BLOCKS["start"])
     serve_the_shop(machines)
     check_protection(machines, [9093, 9192, *([2379, 2380] if store == "etcd" else [])])
+    check = f"ringlog cluster check replicas guarantees authentication encryption authorization {ADMIN.format(1)}"
+    # A busy machine can fence a broker for a moment, and the checks are then unknown.
+    code, said, _ = wait_until(lambda: (done := machines.paste(check, check=False))[0] != 4 and done, "the answers of all brokers")
+    assert code == 0, said
     if store == "etcd":
         health = "etcdctl --endpoints https://broker-1:2379 --cacert ca.pem endpoint health"
         machines.paste(f"{health} --cert certificate.pem --key key.pem", 1)

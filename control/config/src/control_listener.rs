@@ -125,8 +125,7 @@ impl BrokerConfig {
                  ringlog.cluster.secret.required=false when all brokers have ringlog.cluster.secret. See docs/operate/secure-cluster.md"
             ));
         }
-        let is_short = |secret: &String| secret.chars().count() < SECRET_CHARACTERS_ADVISED;
-        if self.store != StoreUrl::Embedded && self.cluster_secret.as_ref().is_some_and(is_short) {
+        if self.has_short_secret() {
             said.push(format!(
                 "ringlog.cluster.secret has fewer than {SECRET_CHARACTERS_ADVISED} characters. Whoever records a connection between \
                  brokers can try to guess it: use the output of `openssl rand -hex 32`"
@@ -139,6 +138,11 @@ impl BrokerConfig {
             ));
         }
         said.into_iter().map(Warning::BetweenBrokers).collect()
+    }
+
+    pub(super) fn has_short_secret(&self) -> bool {
+        let is_short = |secret: &String| secret.chars().count() < SECRET_CHARACTERS_ADVISED;
+        self.store != StoreUrl::Embedded && self.cluster_secret.as_ref().is_some_and(is_short)
     }
 
     fn as_voter(&self) -> Option<&Endpoint> {

@@ -27,6 +27,7 @@ mod bitnami;
 mod bounds;
 mod broker;
 mod broker_dynamic;
+mod checklist;
 mod client;
 mod client_listeners;
 mod console;
@@ -105,6 +106,7 @@ pub use broker::{
     LogUpkeep, Migration, OffsetsTopic, QuorumTiming, Replication, RequestLimits, StoreAccess, TopicDefaults,
 };
 pub use broker_dynamic::{AuditedEvents, BrokerDynamic, ListenerConnectionLimits};
+pub use checklist::{Check, Finding};
 pub use client::{
     CredentialSource, TokenIssuer, TokenSource, all_client_properties, client_properties, credential_source,
     has_client_secret, is_used_for_connections,

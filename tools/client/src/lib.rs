@@ -13,6 +13,7 @@
 //! | lag | `lag`, `lags` | [`PartitionLag`], [`Lags`] |
 //! | lag as a time, and its history | `time_lags`, `lag_histories` | [`TimeLags`], [`LagPoint`] |
 //! | health | `health`, `describe_brokers`, `observe` | [`Health`], [`Broker`], [`Observation`] and its [`Verdict`] |
+//! | fitness for production | `checklist` | [`CheckOutcome`] |
 //! | traffic, latency, throttled clients | `activity` | [`Activity`], [`Flow`] |
 //! | connected clients, the use of the disks | `clients`, `disks` | [`Clients`], [`Disks`] |
 //! | transactions | `transactions`, `transaction`, `producers` | [`ListedTransaction`], [`Transaction`], [`ProducerState`] |
@@ -30,6 +31,7 @@ mod balance;
 mod batches;
 mod brokers;
 mod cause;
+mod checklist;
 mod cluster;
 mod configs;
 mod control;
@@ -74,6 +76,7 @@ pub use assignment::{TopicPartitions, decode_assignment, encode_assignment, enco
 pub use balance::balance_status_of;
 pub use batches::FetchedBatch;
 pub use cause::Cause;
+pub use checklist::{CheckOutcome, CheckStatus};
 pub use cluster::{ClientConfig, Cluster};
 pub use configs::{ConfigEntry, ConfigSource};
 pub use delegation_token::DelegationToken;

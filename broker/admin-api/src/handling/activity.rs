@@ -18,7 +18,9 @@ use shard::coordinators::source_commits;
 use shard::{Router, Shard, ShardGone};
 use types::{AclOperation, ErrorCode, LeanSort, ResourceType};
 
-use super::{client_list, damage, disk_usage, group_explanation, lag, metadata_log, quorum, stalls, tiers};
+use super::{
+    client_list, damage, disk_usage, group_explanation, lag, metadata_log, quorum, setup, stalls, tiers,
+};
 use crate::history::{History, Sample, ShardSample};
 
 const PRODUCE: i16 = 0;
@@ -111,6 +113,9 @@ pub async fn answer(
         Some(Question::Settings) => context
             .require_on_cluster(AclOperation::DescribeConfigs)
             .map(|()| activity::encode(&broker_settings::compare(&shard.image()))),
+        Some(Question::Setup) => Box::pin(setup::describe(shard, context))
+            .await
+            .map(|setup| activity::encode(&setup)),
         Some(Question::MetadataLog { from }) => match context.require_on_cluster(AclOperation::ClusterAction)
         {
             Err(code) => Err(code),

@@ -19,6 +19,7 @@ mod metadata_log;
 pub mod mirror;
 pub mod quorum;
 mod service_access;
+mod setup;
 mod stalls;
 pub mod store;
 pub mod tiers;

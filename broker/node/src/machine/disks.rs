@@ -1,7 +1,7 @@
 //! A disk that acknowledged records depend on: that of a log directory, or that of `ringlog.journal.dir`.
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use reactor::disk::Space;
 
@@ -14,6 +14,7 @@ pub struct Disk {
     /// Size of the file system as last measured. 0: not measured yet.
     total_bytes: AtomicU64,
     free_bytes: AtomicU64,
+    is_in_memory: AtomicBool,
 }
 
 impl Disk {
@@ -22,6 +23,7 @@ impl Disk {
             path,
             total_bytes: AtomicU64::new(0),
             free_bytes: AtomicU64::new(0),
+            is_in_memory: AtomicBool::new(false),
         }
     }
 
@@ -46,9 +48,15 @@ impl Disk {
         self.path.join(PROBE_FILE)
     }
 
-    /// Warns if an fsync makes nothing durable here. Blocking.
+    /// Whether the start has found the directory on tmpfs.
+    pub fn is_in_memory(&self) -> bool {
+        self.is_in_memory.load(Ordering::Relaxed)
+    }
+
+    /// Warns if an fsync makes nothing durable here, and remembers that. Blocking.
     pub fn warn_if_in_memory(&self) {
         if reactor::disk::is_in_memory(&self.path) {
+            self.is_in_memory.store(true, Ordering::Relaxed);
             tracing::warn!(dir = %self.path.display(), "this directory is on tmpfs: a reboot loses acknowledged records");
         }
     }

@@ -11,6 +11,11 @@ pub fn check() {
     }
 }
 
+/// Whether a failed write to the disk may go unnoticed.
+pub fn may_hide_failed_writes() -> bool {
+    kernel_version().is_some_and(|version| version < REPORTS_WRITEBACK_ERRORS)
+}
+
 fn lack(version: KernelVersion) -> Option<&'static str> {
     if version < REPORTS_WRITEBACK_ERRORS {
         return Some(

@@ -3,6 +3,7 @@
 pub mod activity;
 pub mod balance;
 mod brokers;
+mod check;
 pub mod clients;
 pub mod decommission;
 pub mod elect_leaders;
@@ -29,6 +30,10 @@ pub enum ClusterAction {
     Info(info::Info),
     /// Tell whether the cluster is healthy, why not, and what to do. Exits with 3 if it is degraded, and with 4 if unavailable.
     Health(health::Health),
+    /// Check whether the cluster is fit for production, and give each finding with its remedy. It changes nothing.
+    ///
+    /// Exits with 3 if a check has failed, and otherwise with 4 if one could not be made.
+    Check(check::Checklist),
     /// Tell whether a broker may stop now, or which partitions and quorum its stop would cost.
     ///
     /// Exits with 3 if it must wait for other replicas or voters, and with 4 if waiting does not help, as for a topic with one replica.
@@ -83,6 +88,7 @@ impl ClusterAction {
         match self {
             Self::Info(action) => action.run(),
             Self::Health(action) => action.run(),
+            Self::Check(action) => action.run(),
             Self::MayStop(action) => action.run(),
             Self::Brokers(action) => action.run(),
             Self::Activity(action) => action.run(),

@@ -5,7 +5,7 @@ use crate::Cluster;
 
 impl Observation {
     /// Whether the broker is decommissioned and empty, so that it should be stopped.
-    pub(super) fn is_retired(&self, broker: i32) -> bool {
+    pub(crate) fn is_retired(&self, broker: i32) -> bool {
         let mut orders = self.balancer.iter().flat_map(|status| &status.decommissions);
         orders.any(|order| order.broker == broker && order.directories.is_empty() && order.replica_count == 0)
     }

@@ -38,6 +38,8 @@ pub struct Observation {
     pub controller: Option<i32>,
     /// The broker that answers for a dedicated controller.
     pub stand_in: Option<i32>,
+    /// The scheme of `ringlog.store`, if the brokers tell it.
+    pub store: Option<String>,
     pub metadata_log: MetadataLog,
     pub live_brokers: Vec<i32>,
     /// Empty for an older cluster, which does not name them.
@@ -134,6 +136,7 @@ pub(super) async fn observe_now(cluster: &Cluster) -> Result<Observation, AskErr
     let control = control?;
     seen.controller = controller(control.as_ref(), registered.controller_id.0);
     seen.stand_in = control.as_ref().and_then(|control| control.stand_in);
+    seen.store = control.as_ref().and_then(|control| control.store.clone());
     seen.metadata_log = metadata_log(control);
     seen.ask_quorum(cluster).await?;
     seen.ask_ringlog(cluster).await;
@@ -155,7 +158,7 @@ pub(super) async fn observe_now(cluster: &Cluster) -> Result<Observation, AskErr
 }
 
 impl Observation {
-    pub(super) fn is_unreachable(&self, broker: i32) -> bool {
+    pub(crate) fn is_unreachable(&self, broker: i32) -> bool {
         self.unreachable_brokers.iter().any(|(id, _)| *id == broker)
     }
 

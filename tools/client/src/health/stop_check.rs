@@ -55,8 +55,7 @@ impl Cluster {
 
 async fn observe_for_stop(cluster: &Cluster, nodes: &[i32]) -> Result<Observation, AskError> {
     let mut seen = Box::pin(observe_now(cluster)).await?;
-    let is_answering = seen.controller_broker().is_some_and(|id| is_serving(&seen, id));
-    if !has_controller(&seen) || !is_answering || seen.lacks_voters {
+    if !seen.knows_stop_costs() {
         return Err(AskError::Refused {
             what: "the cost of a stop is unknown".to_owned(),
             code: ErrorCode::NotController,
@@ -70,6 +69,14 @@ async fn observe_for_stop(cluster: &Cluster, nodes: &[i32]) -> Result<Observatio
     let minimums = min_insync_replicas(cluster, seen.topics.iter().filter(is_affected).collect()).await?;
     seen.note_minimums(minimums)?;
     Ok(seen)
+}
+
+impl Observation {
+    /// Only a controller that answers knows which replicas and voters are in sync.
+    pub(crate) fn knows_stop_costs(&self) -> bool {
+        let is_answering = self.controller_broker().is_some_and(|id| is_serving(self, id));
+        has_controller(self) && is_answering && !self.lacks_voters
+    }
 }
 
 impl StopCheck {

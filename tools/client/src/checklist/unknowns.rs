@@ -1,0 +1,112 @@
+//! The facts that a check lacks. With any of them, it cannot pass.
+
+use config::{Check, Finding};
+
+use super::facts::Facts;
+use crate::AskError;
+
+pub(super) fn of(check: Check, facts: &Facts) -> Vec<Finding> {
+    let seen = &facts.seen;
+    let mut found: Vec<Finding> = Vec::new();
+    let mut errors: Vec<(&AskError, String)> = Vec::new();
+    // Each broker has settings of its own, and only a broker's setup shows that the client sees all topics.
+    if !matches!(check, Check::Quorum | Check::Quotas) {
+        for broker in facts.staying_brokers() {
+            let subject = format!("broker {}", broker.id);
+            match facts.setups.get(&broker.id) {
+                Some(Ok(_)) => {}
+                Some(Err(error)) => found.extend(of_error(check, error, &subject)),
+                None => found.extend(no_answer(check).of_any([subject])),
+            }
+        }
+    }
+    let reads_configs = matches!(
+        check,
+        Check::Health | Check::Zones | Check::Guarantees | Check::Restarts
+    );
+    if reads_configs {
+        match &facts.guarantees {
+            Ok(topics) => errors.extend(topics.iter().filter_map(|(topic, guarantees)| {
+                Some((guarantees.as_ref().err()?, format!("topic {topic}")))
+            })),
+            Err(error) => errors.push((error, "the configs of the topics".to_owned())),
+        }
+    }
+    if (reads_configs || matches!(check, Check::Replicas | Check::Backup))
+        && facts.known_setups().any(|(_, setup)| setup.has_hidden_topics)
+    {
+        found.extend(not_permitted(check).of_any(["some topics".to_owned()]));
+    }
+    let own = match check {
+        Check::Settings => facts.settings.as_ref().err().zip(Some("the settings")),
+        Check::Authorization => facts.open_acls.as_ref().err().zip(Some("the ACLs")),
+        Check::Quotas => facts.quotas.as_ref().err().zip(Some("the quotas")),
+        _ => None,
+    };
+    errors.extend(own.map(|(error, subject)| (error, subject.to_owned())));
+    found.extend(
+        errors
+            .iter()
+            .filter_map(|(error, subject)| of_error(check, error, subject)),
+    );
+
+    let lacks_voters = seen.voters.is_empty() && matches!(seen.store.as_deref(), Some("quorum") | None);
+    let unanswered: Vec<String> = match check {
+        Check::Quorum | Check::Zones if lacks_voters => vec!["the voters".to_owned()],
+        Check::Restarts if lacks_voters || !seen.knows_stop_costs() => vec!["the voters".to_owned()],
+        Check::Machines => {
+            let setups = facts
+                .known_setups()
+                .filter(|(_, setup)| setup.open_files_max.is_none());
+            setups
+                .map(|(id, _)| format!("the limit of open files of broker {id}"))
+                .collect()
+        }
+        Check::Disks => {
+            let directories = seen
+                .directories
+                .iter()
+                .filter(|dir| dir.is_online && dir.space.is_none());
+            directories
+                .map(|dir| format!("the size of {} on broker {}", dir.path, dir.broker))
+                .collect()
+        }
+        _ => Vec::new(),
+    };
+    found.extend(match seen.lacks_permission {
+        true => not_permitted(check).of_any(unanswered),
+        false => no_answer(check).of_any(unanswered),
+    });
+    found
+}
+
+fn of_error(check: Check, error: &AskError, subject: &str) -> Option<Finding> {
+    match error {
+        AskError::NotShown(_) => {
+            let finding = check.finding(
+                "not_shown",
+                "not checked, because a broker is not ringlog, or of another version",
+                "finish the upgrade, and use the command of that version",
+            );
+            finding.of_any([subject.to_owned()])
+        }
+        _ if error.is_forbidden() => not_permitted(check).of_any([subject.to_owned()]),
+        _ => no_answer(check).of_any([format!("{subject} ({error})")]),
+    }
+}
+
+fn not_permitted(check: Check) -> Finding {
+    check.finding(
+        "not_permitted",
+        "not checked, because this user lacks ACLs",
+        "allow DESCRIBE and DESCRIBE_CONFIGS on the cluster and on all topics",
+    )
+}
+
+fn no_answer(check: Check) -> Finding {
+    check.finding(
+        "no_answer",
+        "not checked, because a broker is down or has not answered",
+        "start all brokers, see `ringlog cluster health`, and check again",
+    )
+}
