@@ -128,6 +128,8 @@ def first_user(t):
 
     def restart_with(protocol):
         broker.settings["listener.security.protocol.map"] = f"CLIENTS:{protocol}"
+        # Mechanisms without a SASL listener would stop the start.
+        broker.settings["sasl.enabled.mechanisms"] = "" if protocol == "PLAINTEXT" else "SCRAM-SHA-512"
         broker.restart()
 
     with t.case("an existing cluster gets its first user when it switches SASL on"):
