@@ -10,7 +10,7 @@ from waiting import same
 PAGE = (ROOT / "docs/start/first-cluster.md").read_text()
 STEP_END = "-- end of the step --\n"
 # Notes on standard error that depend on timing: those of a waiting command, and the shell's report of a killed job.
-NOTE = re.compile(r"ringlog: waiting|bash: .* Killed")
+NOTE = re.compile(r"ringlog: waiting|ringlog: .*; trying again for up to|bash: .* Killed")
 
 
 def shape(text):
