@@ -28,6 +28,8 @@ const PROPERTIES_OF_ONE_BROKER: &[&str] = &[
     "ringlog.mirror.refresh.ms=1000",
     "offsets.topic.num.partitions=1",
     "offsets.topic.replication.factor=1",
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users=User:ANONYMOUS",
 ];
 const KINDS: [Kind; 8] = [
     Kind::Kill,
