@@ -5,7 +5,7 @@ RINGLOG_TEST_PART chooses parts, separated by commas. RINGLOG_TEST_CASE chooses 
 
 import os
 import time
-from concurrent.futures import ThreadPoolExecutor, wait
+from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 from pathlib import Path
 
 CASE = os.environ.get("RINGLOG_TEST_CASE", "")
@@ -33,7 +33,9 @@ def side_by_side(t, cases, scene_of, beside):
     with ThreadPoolExecutor(beside) as pool:
         for case in [case for case in cases if CASE in case.__doc__]:
             while running := [one for one in begun if not one.done()]:
-                if spare_cores_beside(running) >= SPARE_CORES_MIN and len(running) < beside:
+                if len(running) >= beside:
+                    wait(running, return_when=FIRST_COMPLETED)
+                elif spare_cores_beside(running) >= SPARE_CORES_MIN:
                     break
             begun.append(pool.submit(run, case))
     for one in begun:
