@@ -25,7 +25,7 @@ const LOADS: [(Load, u64); 4] = [
             arguments: "produce --in-flight 1 --batch-records 1 --record-bytes 100",
             records: 2_000,
         },
-        16_500,
+        16_400,
     ),
     (
         Load {
@@ -33,7 +33,7 @@ const LOADS: [(Load, u64); 4] = [
             arguments: "produce --in-flight 1 --batch-records 15 --partitions 6",
             records: 20_000,
         },
-        4_750,
+        4_650,
     ),
     (
         Load {
@@ -41,7 +41,7 @@ const LOADS: [(Load, u64); 4] = [
             arguments: "produce --in-flight 1 --batch-records 512 --partitions 6",
             records: 20_000,
         },
-        1_950,
+        1_910,
     ),
     (
         Load {
