@@ -58,7 +58,7 @@ const PROPERTIES: &[(&str, Needs)] = &[
     ("zookeeper.set.acl", Needs::Nothing),
 ];
 
-pub(super) fn names() -> impl Iterator<Item = &'static str> {
+pub(super) fn names() -> impl Iterator<Item = &'static str> + Clone {
     PROPERTIES.iter().map(|(name, _)| *name)
 }
 
@@ -88,7 +88,7 @@ impl BrokerConfig {
     fn why_ineffective(&self, name: &str, value: &str) -> Option<String> {
         let Some(row) = scope::find(Owner::Broker, name) else {
             let by_value = (value.trim() == STANDARD_AUTHORIZER).then_some(AUTHORIZER);
-            let known = by_value.or_else(|| resembled(name))?;
+            let known = by_value.or_else(|| resembled(name, names()))?;
             return restricts(known, value).then(|| format!("Its name is unknown: write {known}"));
         };
         let (_, needs) = *PROPERTIES.iter().find(|(known, _)| *known == row.name)?;

@@ -2,7 +2,7 @@
 //! or misplace records.
 
 use super::property::Owner;
-use super::{access_properties, scope};
+use super::scope;
 
 /// The properties that decide how long and where records are kept, by the beginning of their names. A remedy names the whole group,
 /// because a guess could change the unit.
@@ -25,15 +25,18 @@ const DATA_PROPERTIES: &[(&str, &[&str])] = &[
 /// Two swapped letters count as two errors.
 const TYPING_ERRORS_MAX: usize = 2;
 
-/// The property about access that an unknown name stands for: with typing errors, other separators, a missing or longer end, or a
-/// damaged prefix.
-pub(super) fn resembled(unknown: &str) -> Option<&'static str> {
-    let name = unknown.to_ascii_lowercase().replace(['_', '-'], ".");
+/// The one of `names` that an unknown name stands for: with typing errors, other separators, a missing or longer end, or a damaged
+/// prefix.
+pub(super) fn resembled(
+    unknown: &str,
+    names: impl Iterator<Item = &'static str> + Clone,
+) -> Option<&'static str> {
+    let name = normalized(unknown);
     let has_prefix = name.starts_with("listen");
     let ends = name.match_indices('.').filter(|_| has_prefix);
     let mut candidates = std::iter::once(name.as_str()).chain(ends.map(|(at, _)| &name[at + 1..]));
     candidates.find_map(|text| {
-        access_properties::names().find(|known| {
+        names.clone().find(|known| {
             text.starts_with(*known)
                 || (text.contains('.') && known.starts_with(text))
                 || is_within(text, known, TYPING_ERRORS_MAX)
@@ -47,7 +50,7 @@ pub(super) fn misspelled_data_property(name: &str) -> Option<&'static [&'static 
     if scope::find(Owner::Broker, name).is_some() {
         return None;
     }
-    let text = name.to_ascii_lowercase().replace(['_', '-'], ".");
+    let text = normalized(name);
     let found = DATA_PROPERTIES.iter().find(|(stem, names)| {
         let end = text.strip_prefix(*stem);
         end.is_some_and(|end| !end.trim_start_matches('.').contains('.'))
@@ -59,6 +62,10 @@ pub(super) fn misspelled_data_property(name: &str) -> Option<&'static [&'static 
     found.map(|(_, names)| *names)
 }
 
+fn normalized(name: &str) -> String {
+    name.to_ascii_lowercase().replace(['_', '-'], ".")
+}
+
 /// Whether at most `errors` inserted, omitted or replaced characters turn `a` into `b`.
 pub(super) fn is_within(a: &str, b: &str, errors: usize) -> bool {
     // The lengths come first, because the distance to a very long line would take minutes.
@@ -67,7 +74,7 @@ pub(super) fn is_within(a: &str, b: &str, errors: usize) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::table;
+    use super::super::{access_properties, table};
     use super::*;
 
     /// Breaks in production: a property of Kafka without a row here counts as a typing error.
@@ -79,7 +86,8 @@ mod tests {
         let rows = include_str!("testdata/kafka-4.3.1.tsv").lines();
         for name in rows.filter_map(|row| row.split('\t').nth(1)) {
             let is_known = table::find(Owner::Broker, name).is_some();
-            assert!(is_known || resembled(name).is_none(), "{name}");
+            let meant = resembled(name, access_properties::names());
+            assert!(is_known || meant.is_none(), "{name}");
             let is_of_topic = table::find(Owner::Topic, name).is_some();
             assert!(is_of_topic || misspelled_data_property(name).is_none(), "{name}");
         }

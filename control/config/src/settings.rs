@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use thiserror::Error;
 
 use super::admin::{ADMIN_LISTENER, ADMIN_PROTOCOL};
+use super::access_properties;
 use super::bitnami::Bitnami;
 use super::broker::FirstUser;
 use super::control_tls::ControlTls;
@@ -472,7 +473,8 @@ fn is_property(entry: &Entry) -> bool {
     let is_plausible = name.contains('.') && name.chars().all(is_of_name) && !entry.value.is_empty();
     is_plausible
         || scope::find(Owner::Broker, name).is_some()
-        || suggestion(name).or_else(|| resembled(name)).is_some()
+        || suggestion(name).is_some()
+        || resembled(name, access_properties::names()).is_some()
         || misspelled_data_property(name).is_some()
 }
 
