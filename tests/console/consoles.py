@@ -41,7 +41,8 @@ class Consoles:
 
 
 @contextmanager
-def consoles(t, browser, secured=False, settings=None, nodes=3):
+def consoles(t, browser, secured=False, settings=None, nodes=3, prepare=None):
+    """`prepare` is called with each broker before its start."""
     cluster = Cluster("quorum", nodes=nodes, voters=3, settings={**(SECURED if secured else OPEN), **(settings or {})})
     t.keep(*cluster.nodes)
     if secured:
@@ -50,5 +51,7 @@ def consoles(t, browser, secured=False, settings=None, nodes=3):
             node.secured = f"127.0.0.1:{free_port()}"
             node.settings["listeners"] = f"PLAINTEXT://{node.bootstrap},CLIENTS://{node.secured}"
             node.settings["listener.security.protocol.map"] += ",PLAINTEXT:PLAINTEXT"
+    for node in cluster.nodes if prepare else []:
+        prepare(node)
     with cluster:
         yield Consoles(browser, cluster, secured)

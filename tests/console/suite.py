@@ -11,7 +11,7 @@ from suite import Skip
 
 sys.path.append(str(Path(__file__).resolve().parent))
 
-PARTS = ["gate", "overview", "topics", "records", "schemas", "groups", "transactions", "balance", "balancer", "mirrors", "access"]
+PARTS = ["gate", "overview", "topics", "records", "schemas", "groups", "transactions", "balance", "balancer", "mirrors", "access", "team"]
 
 
 def run(t):
