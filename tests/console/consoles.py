@@ -9,7 +9,7 @@ from shell import MODULES, Shell
 
 OPEN = {**STEADY, "offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3"}
 # Each user's name is the password, too. alice may do everything, and the others nothing.
-USERS = " ".join(f'user_{user}="{user}"' for user in ["alice", "bob", "carol"])
+USERS = " ".join(f'user_{user}="{user}"' for user in ["alice", "bob", "carol", "walter"])
 SECURED = {**OPEN, "listener.security.protocol.map": "CLIENTS:SASL_PLAINTEXT", "inter.broker.listener.name": "CLIENTS",
            "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512",
            "listener.name.clients.plain.sasl.jaas.config": f"{MODULES}.plain.PlainLoginModule required {USERS};",

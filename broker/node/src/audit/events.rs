@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
+use std::time::Duration;
 
 use config::AuditedEvents;
 use net::connection::ConnectionId;
@@ -17,6 +18,8 @@ pub const AUDIT: &str = "ringlog::audit";
 /// Different denials, and different failed authentications, that a shard remembers. A guess: more than one misconfigured
 /// application causes.
 const DENIALS_MAX: usize = 100;
+/// An open page of the console, or a command with `--watch`, asks the same every few seconds.
+const WATCHING_WINDOW: Duration = Duration::from_secs(3600);
 /// A guess: more than the clients of a shard use in ten seconds. They take some megabytes.
 const ALLOWED_MAX: usize = 10_000;
 /// Longer client ids are shortened in the log.
@@ -35,6 +38,16 @@ pub struct Access<'a> {
     pub operation: AclOperation,
     pub resource: (ResourceType, &'a str),
     pub api: &'static str,
+}
+
+impl Access<'_> {
+    /// Whether it would neither change anything nor read records. DescribeProducers needs READ, but returns no records.
+    fn is_description(&self) -> bool {
+        matches!(
+            self.operation,
+            AclOperation::Describe | AclOperation::DescribeConfigs
+        ) || self.api == "DescribeProducers"
+    }
 }
 
 /// An operation that outlives its request.
@@ -77,6 +90,7 @@ pub struct Audit {
     trail: Rc<AuditTrail>,
     selected: Rc<Cell<AuditedEvents>>,
     denied: Rc<Repetitions<Operation>>,
+    denied_to_watchers: Rc<Repetitions<Operation>>,
     allowed: Rc<Repetitions<Operation>>,
     failed_authentications: Rc<Repetitions<FailedAuthentication>>,
     commits: Rc<Repetitions<(ConnectionId, Operation)>>,
@@ -120,7 +134,8 @@ impl Audit {
         };
         Audit {
             commits: Repetitions::new(ALLOWED_MAX, commit),
-            denied: Repetitions::new(DENIALS_MAX, denied),
+            denied: Repetitions::new(DENIALS_MAX, denied.clone()),
+            denied_to_watchers: Repetitions::with_window(WATCHING_WINDOW, DENIALS_MAX, denied),
             allowed: Repetitions::new(ALLOWED_MAX, allowed),
             failed_authentications: Repetitions::new(DENIALS_MAX, failed_authentication),
             trail,
@@ -143,6 +158,16 @@ impl Audit {
 
     pub fn denied(&self, access: &Access<'_>) {
         self.denied.add(Operation::of(access));
+    }
+
+    /// A denial of the console or of a command. They show what the user may see, and ask again for the rest at each update.
+    /// Any client can claim to be one of them, so this only delays the count of repeated descriptions, and omits nothing.
+    pub(super) fn denied_to_tool(&self, access: &Access<'_>) {
+        let operation = Operation::of(access);
+        match access.is_description() && self.denied_to_watchers.has_room_for(&operation) {
+            true => self.denied_to_watchers.add(operation),
+            false => self.denied.add(operation),
+        }
     }
 
     pub(super) fn allowed(&self, access: &Access<'_>) {
@@ -169,6 +194,7 @@ impl Audit {
     /// Adds all repetitions that nobody has been told of.
     pub fn end_windows(&self) {
         self.denied.end_window();
+        self.denied_to_watchers.end_window();
         self.allowed.end_window();
         self.failed_authentications.end_window();
         self.commits.end_window();
@@ -296,6 +322,45 @@ mod tests {
             audit.end_windows();
             let all = outcomes(&audit);
             assert_eq!(all[2..], [told("salaries", 999), told("CLIENTS", 999)]);
+        });
+    }
+
+    /// Breaks in production: an open page buries real denials in the audit trail, or a client hides its own behind a tool's name.
+    #[test]
+    fn only_the_repeated_descriptions_of_tools_are_counted_later() {
+        run(async {
+            let audit = Audit::new(1);
+            audit.select(AuditedEvents {
+                denied: true,
+                ..AuditedEvents::default()
+            });
+            let principal = Principal::anonymous();
+            let deny_thrice = |operation, resource: &str| {
+                let access = Access {
+                    principal: &principal,
+                    host: [10, 0, 0, 1].into(),
+                    client_id: "ringlog-console",
+                    operation,
+                    resource: (ResourceType::Topic, resource),
+                    api: "Metadata",
+                };
+                (0..3).for_each(|_| audit.denied_to_tool(&access));
+            };
+            deny_thrice(AclOperation::Read, "read");
+            (0..DENIALS_MAX).for_each(|at| deny_thrice(AclOperation::Describe, &format!("watched-{at}")));
+            deny_thrice(AclOperation::Describe, "overflow");
+            let times = |resource: &str| {
+                let told = outcomes(&audit).into_iter();
+                let told = told.filter(|(text, _)| *text == format!("{resource} denied"));
+                Vec::from_iter(told.map(|(_, times)| times))
+            };
+            audit.denied.end_window();
+            assert_eq!(
+                ["read", "watched-0", "overflow"].map(times),
+                [vec![1, 2], vec![1], vec![1, 2]]
+            );
+            audit.end_windows();
+            assert_eq!(times("watched-0"), [1, 2]);
         });
     }
 

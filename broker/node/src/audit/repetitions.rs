@@ -14,6 +14,7 @@ type Tell<K> = dyn Fn(Option<&K>, u64);
 /// Tells the first of equal events at once, and the number of the others later.
 pub(super) struct Repetitions<K> {
     merged: RefCell<Merged<K>>,
+    window: Duration,
     is_reporting: Cell<bool>,
     /// Tells an event, and how often it happened. `None`: events beyond the limit.
     tell: Box<Tell<K>>,
@@ -22,11 +23,26 @@ pub(super) struct Repetitions<K> {
 impl<K: Ord + Clone + 'static> Repetitions<K> {
     /// Remembers at most `kinds_max` different events. Further ones are only counted.
     pub(super) fn new(kinds_max: usize, tell: impl Fn(Option<&K>, u64) + 'static) -> Rc<Repetitions<K>> {
+        Repetitions::with_window(WINDOW, kinds_max, tell)
+    }
+
+    pub(super) fn with_window(
+        window: Duration,
+        kinds_max: usize,
+        tell: impl Fn(Option<&K>, u64) + 'static,
+    ) -> Rc<Repetitions<K>> {
         Rc::new(Repetitions {
             merged: RefCell::new(Merged::new(kinds_max)),
+            window,
             is_reporting: Cell::default(),
             tell: Box::new(tell),
         })
+    }
+
+    /// Whether the event would be told by name, and not only counted.
+    pub(super) fn has_room_for(&self, event: &K) -> bool {
+        let merged = self.merged.borrow();
+        merged.repetitions.len() < merged.kinds_max || merged.repetitions.contains_key(event)
     }
 
     /// Needs a reactor, which tells the repetitions later.
@@ -49,7 +65,7 @@ impl<K: Ord + Clone + 'static> Repetitions<K> {
     /// Tells the repetitions of each window, until a window has none.
     async fn report(&self) {
         loop {
-            reactor::sleep(WINDOW).await;
+            reactor::sleep(self.window).await;
             if !self.end_window() {
                 self.is_reporting.set(false);
                 return;

@@ -58,13 +58,9 @@ pub async fn show(visit: &Visit) -> Outcome {
         sizes,
         sort: None,
     });
-    // Sizes need the permission to describe the cluster.
-    let is_forbidden = |failure: &Failure| failure.status == StatusCode::FORBIDDEN;
     if visit.wants_json {
-        return match visit.json_of(with_sizes).await {
-            Err(failure) if is_forbidden(&failure) => visit.json_of(plain).await,
-            outcome => outcome,
-        };
+        let has_sizes = visit.cluster.may_describe().await?;
+        return visit.json_of(if has_sizes { with_sizes } else { plain }).await;
     }
     let (topics, traffic, lags, mirrors) = join4(
         recent::required::<Topics>(visit),
@@ -96,6 +92,7 @@ pub async fn show(visit: &Visit) -> Outcome {
             (recent::remark("Lag", lags.as_deref()))
         }
     };
+    let is_forbidden = |failure: &Failure| failure.status == StatusCode::FORBIDDEN;
     let lacks_sizes = traffic
         .as_ref()
         .is_some_and(|traffic| traffic.result.as_ref().is_err_and(is_forbidden));

@@ -27,6 +27,10 @@ pub struct TopicTraffic {
 
 impl Question for Traffic {
     async fn ask(visit: &Visit, earlier: Option<Rc<Traffic>>) -> Result<Traffic, Failure> {
+        // The user has not asked for the sizes, so their lack is no denial for the audit trail.
+        if !visit.cluster.may_describe().await? {
+            return Err(Failure::forbidden("they need DESCRIBE on the cluster"));
+        }
         let (sample, rates) = match earlier.and_then(|earlier| earlier.sample.take()) {
             Some(mut sample) => {
                 let rates = visit.cluster.rates(&mut sample).await?;
