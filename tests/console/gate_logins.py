@@ -11,13 +11,15 @@ from broker import free_port
 from browser import MARKUP, assert_fits, expect, tab
 from cluster import Cluster
 from consoles import OPEN, SECURED, USERS, consoles
-from shell import MODULES
+from shell import MODULES, Shell
 from suite import wait_until
 from web import Web, hold_forms
 from wire import Closed, Wire, int16
 
 MEMBER_PROOF, ACT_AS = 32001, 32016
 SLOTS_OF_ADDRESS = 96
+# Longer than the pauses of a live page.
+IDLE_SECONDS = 7
 SETTINGS = {"ringlog.audit.topic.events": "changes,denied", "ringlog.admin.user": "prometheus", "ringlog.admin.password": "prometheus",
             "ringlog.admin.probes.open": "true"}
 
@@ -31,7 +33,7 @@ def run(t, browser):
         permissions(t, secured)
         members(t, secured.cluster[1])
     without_secret(t)
-    lifetimes(t)
+    lifetimes(t, browser)
 
 
 def forms(t, browser, secured):
@@ -190,11 +192,33 @@ def without_secret(t):
             wait_until(lambda: "set ringlog.cluster.secret" in alice.get("records?topic=orders").text, "the advice")
 
 
-def lifetimes(t):
+def unattended(t, browser, broker):
+    def log_in(page, path):
+        page.goto(path)
+        page.get_by_label("User").fill("alice")
+        page.get_by_label("Password").fill("alice")
+        page.get_by_role("button", name="Log in").click()
+        expect(page.get_by_role("button", name="Log out")).to_be_visible()
+
+    address = f"http://127.0.0.1:{broker.admin_port}/console/"
+    with t.case("the updates of a live page and a tail do not keep a login alive, but a typed search counts"), \
+            tab(browser, address) as tail, tab(browser, address) as live:
+        Shell(broker.bootstrap).text("topic create orders")
+        log_in(tail, "records?topic=orders&live=1")
+        log_in(live, "topics")
+        with live.expect_request(lambda request: "q=ord" in request.url and "ringlog-automatic" not in request.headers):
+            live.get_by_role("searchbox").fill("ord")
+        expect(live.get_by_role("button", name="Log in")).to_be_visible()
+        expect(tail.locator("#records-tail")).to_contain_text("Stopped")
+
+
+def lifetimes(t, browser):
+    idle, old = (with_logins(t.broker({f"ringlog.console.session.{limit}.ms": str(seconds * 1000)}, start=False)).start()
+                 for limit, seconds in [("idle", IDLE_SECONDS), ("max", 1)])
+    resting = Web(idle).logged_in("alice")
+    rests_until = time.monotonic() + IDLE_SECONDS
+    unattended(t, browser, idle)
     with t.case("a session ends when it is idle, and when it is old"):
-        idle, old = (with_logins(t.broker({f"ringlog.console.session.{limit}.ms": "1000"}, start=False)).start() for limit in ["idle", "max"])
-        resting = Web(idle).logged_in("alice")
-        rests_until = time.monotonic() + 1
         busy = Web(old).logged_in("alice")
         wait_until(lambda: busy.get("topics").status == 401, "the old session to end")
         wait_until(lambda: time.monotonic() > rests_until, "the idle time to pass")

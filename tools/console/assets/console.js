@@ -27,6 +27,8 @@ function switchTheme() {
 
 const REFRESH_MS = 2000;
 const FOCUSABLE = "a[href], button, summary";
+// Marks a request that the user has not caused. It does not keep the login alive.
+const AUTOMATIC = { "Ringlog-Automatic": "1" };
 let loads = 0;
 
 // A click is lost if its button is replaced while it is pressed, and so is the refusal of a form.
@@ -58,10 +60,10 @@ function markStale(reason) {
   banner.textContent = reason ? `This page is out of date: ${reason}` : "";
 }
 
-async function refresh() {
+async function refresh(headers) {
   const load = ++loads;
   try {
-    const response = await fetch(location.href, { signal: AbortSignal.timeout(30000), headers: { "Ringlog-Refresh": "1" } });
+    const response = await fetch(location.href, { signal: AbortSignal.timeout(30000), headers: { "Ringlog-Refresh": "1", ...headers } });
     const page = new DOMParser().parseFromString(await response.text(), "text/html");
     if (load !== loads) return;
     if (response.status === 401 || response.redirected) return location.reload();
@@ -81,7 +83,7 @@ async function refresh() {
 async function keepFresh(pause) {
   await new Promise((resolve) => setTimeout(resolve, pause));
   const began = performance.now();
-  if (!document.hidden) await refresh();
+  if (!document.hidden) await refresh(AUTOMATIC);
   // A page that takes a second has mostly waited for a broker that hangs, and must not fall far behind just then.
   const took = performance.now() - began;
   keepFresh(Math.max(REFRESH_MS, Math.min(5000, 20 * took), Math.min(30000, 3 * took)));

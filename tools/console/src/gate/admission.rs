@@ -129,7 +129,7 @@ impl Gate {
             },
         };
         let session = self.sessions.of_user(None, request.browser.address);
-        Ok((Pass::new(session, self.broker.clone(), None), rights))
+        Ok((Pass::new(request, session, self.broker.clone(), None), rights))
     }
 
     async fn serve(&self, request: &mut Request, pass: &Pass, rights: Rights) -> Result<Response, Failure> {

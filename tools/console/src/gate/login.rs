@@ -24,7 +24,7 @@ impl Gate {
         {
             let credential = cookie.account.credential.clone();
             if credential.is_valid().await {
-                return Ok(Pass::new(session, self.broker.clone(), Some(credential)));
+                return Ok(Pass::new(request, session, self.broker.clone(), Some(credential)));
             }
             session.end();
         }
@@ -42,7 +42,12 @@ impl Gate {
         let session = self
             .sessions
             .of_user(Some(&account.user), request.browser.address);
-        Ok(Pass::new(session, self.broker.clone(), Some(account.credential)))
+        Ok(Pass::new(
+            request,
+            session,
+            self.broker.clone(),
+            Some(account.credential),
+        ))
     }
 
     /// The form, in place of the page that was asked for.

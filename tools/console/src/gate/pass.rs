@@ -11,7 +11,7 @@ use futures_util::stream::{self, StreamExt};
 use http::StatusCode;
 
 use super::session::Session;
-use super::{Broker, Credential};
+use super::{Broker, Credential, Request};
 use crate::failure::Failure;
 use crate::reply::Chunks;
 
@@ -23,19 +23,26 @@ pub struct Pass {
     broker: Arc<dyn Broker>,
     /// `None`: the cluster has no authentication.
     credential: Option<Rc<dyn Credential>>,
+    is_automatic: bool,
 }
 
 impl Pass {
     pub fn new(
+        request: &Request,
         session: Rc<Session>,
         broker: Arc<dyn Broker>,
         credential: Option<Rc<dyn Credential>>,
     ) -> Pass {
-        session.request_count.update(|count| count + 1);
+        let is_automatic = request.is_automatic();
+        session.requests.begin();
+        if !is_automatic {
+            session.user_requests.begin();
+        }
         Pass {
             session,
             broker,
             credential,
+            is_automatic,
         }
     }
 
@@ -79,8 +86,10 @@ impl Pass {
 
 impl Drop for Pass {
     fn drop(&mut self) {
-        self.session.request_count.update(|count| count - 1);
-        self.session.used.set(reactor::now());
+        self.session.requests.end();
+        if !self.is_automatic {
+            self.session.user_requests.end();
+        }
     }
 }
 

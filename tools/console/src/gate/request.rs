@@ -49,6 +49,11 @@ impl Request {
         accept.contains("application/json") || self.query().has("json")
     }
 
+    /// An open page has sent it by itself, so it is no sign that the user is still there.
+    pub(super) fn is_automatic(&self) -> bool {
+        self.header("ringlog-automatic").is_some()
+    }
+
     /// All cookies of this name. Other programs on the same host may have set some, in any encoding.
     pub(super) fn cookies(&self, name: &str) -> Vec<&[u8]> {
         let lines = self.head.headers.get_all(header::COOKIE).into_iter();

@@ -26,13 +26,19 @@ pub struct Session {
     /// `None`: each request says by itself who the user is.
     pub cookie: Option<Cookie>,
     pub memory: Rc<Memory>,
-    /// Requests that are being answered, with their streams.
-    pub request_count: Cell<usize>,
-    pub used: Cell<Instant>,
+    pub requests: Requests,
+    /// Without those that an open page sends by itself.
+    pub user_requests: Requests,
     began: Instant,
     cluster: RefCell<Option<Rc<Cluster>>>,
     has_ended: Cell<bool>,
     ending: Notify,
+}
+
+/// Counts running requests, with their streams, and knows when the last one ended.
+pub struct Requests {
+    running_count: Cell<usize>,
+    ended: Cell<Instant>,
 }
 
 /// A login with the form.
@@ -56,8 +62,8 @@ impl Session {
             address,
             cookie,
             memory: Rc::default(),
-            request_count: Cell::new(0),
-            used: Cell::new(now),
+            requests: Requests::none_since(now),
+            user_requests: Requests::none_since(now),
             began: now,
             cluster: RefCell::default(),
             has_ended: Cell::new(false),
@@ -85,22 +91,21 @@ impl Session {
     }
 
     pub fn release_idle_connections(&self) {
-        if self.idle() >= CONNECTIONS_IDLE_MAX {
+        if self.requests.idle() >= CONNECTIONS_IDLE_MAX {
             self.cluster.take();
         }
     }
 
     pub fn is_over(&self, settings: &ConsoleSettings) -> bool {
-        let is_too_old =
-            self.cookie.is_some() && reactor::now().saturating_since(self.began) >= settings.session_max;
-        self.has_ended.get() || is_too_old || self.idle() >= settings.session_idle
-    }
-
-    fn idle(&self) -> Duration {
-        match self.request_count.get() {
-            0 => reactor::now().saturating_since(self.used.get()),
-            _ => Duration::ZERO,
-        }
+        let has_expired = match self.cookie {
+            Some(_) => {
+                self.user_requests.idle() >= settings.session_idle
+                    || reactor::now().saturating_since(self.began) >= settings.session_max
+            }
+            // No login ends with it: the next request would begin a new session.
+            None => self.requests.idle() >= settings.session_idle,
+        };
+        self.has_ended.get() || has_expired
     }
 
     /// Ends the session and its running requests.
@@ -113,6 +118,35 @@ impl Session {
     pub async fn ended(&self) {
         while !self.has_ended.get() {
             self.ending.notified().await;
+        }
+    }
+}
+
+impl Requests {
+    fn none_since(now: Instant) -> Requests {
+        Requests {
+            running_count: Cell::new(0),
+            ended: Cell::new(now),
+        }
+    }
+
+    pub fn begin(&self) {
+        self.running_count.update(|count| count + 1);
+    }
+
+    pub fn end(&self) {
+        self.running_count.update(|count| count - 1);
+        self.ended.set(reactor::now());
+    }
+
+    pub fn running_count(&self) -> usize {
+        self.running_count.get()
+    }
+
+    pub fn idle(&self) -> Duration {
+        match self.running_count() {
+            0 => reactor::now().saturating_since(self.ended.get()),
+            _ => Duration::ZERO,
         }
     }
 }

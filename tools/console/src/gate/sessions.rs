@@ -62,7 +62,7 @@ impl Sessions {
     pub fn request_count(&self, owner: Owner<'_>) -> usize {
         let all = self.all.borrow();
         let owned = all.iter().filter(|session| session.owner() == owner);
-        owned.map(|session| session.request_count.get()).sum()
+        owned.map(|session| session.requests.running_count()).sum()
     }
 
     /// Removes the sessions that are over, and closes unused connections.
@@ -110,8 +110,7 @@ fn displaced(all: &[Rc<Session>], newcomer: Owner<'_>) -> Option<usize> {
         .iter()
         .enumerate()
         .filter(|(_, session)| counts[&session.owner()] == most);
-    let least_used =
-        candidates.min_by_key(|(_, session)| (session.request_count.get() > 0, session.used.get()));
+    let least_used = candidates.max_by_key(|(_, session)| session.requests.idle());
     least_used.map(|(index, _)| index)
 }
 
