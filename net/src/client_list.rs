@@ -22,6 +22,8 @@ pub struct Selection {
     pub search: String,
     pub order: Order,
     pub limit: usize,
+    /// Only counts the connections that brokers have opened for themselves.
+    pub hides_internal: bool,
 }
 
 /// The connections that one row sums up.
@@ -53,6 +55,8 @@ pub struct ClientList {
     pub rows: Vec<ClientRow>,
     /// Connections that match the search, and whose rows are beyond the limit.
     pub omitted_count: u64,
+    /// Connections that match the search, and that [`Selection::hides_internal`] has left out.
+    pub internal_count: u64,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -160,7 +164,7 @@ mod tests {
         };
         ClientList {
             rows: rows.iter().map(row).collect(),
-            omitted_count: 0,
+            ..ClientList::default()
         }
     }
 

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use net::activity;
 use net::client_list::{ClientList, ClientRow, Grouping, Identity, NAME_BYTES_MAX, Selection};
 use net::connection::ConnectionContext;
+use node::cluster::connection_pool::BROKER_CLIENT_ID;
 use node::metrics::Snapshot;
 use shard::{Shard, ShardGone, TimeSlice};
 use types::{ErrorCode, LeanSort};
@@ -36,11 +37,15 @@ pub(super) async fn answer(
     let of_shards = shard.everywhere(move |shard| rows(shard, by)).await?;
     let encoded = reactor::background_low_priority(move || {
         let _turn = turn;
-        let rows = of_shards.into_iter().flatten().collect();
-        let mut list = ClientList {
-            rows,
-            omitted_count: 0,
-        };
+        let (mut list, mut hidden) = (ClientList::default(), Vec::new());
+        for (row, is_internal) in of_shards.into_iter().flatten() {
+            match is_internal && selection.hides_internal {
+                true => hidden.push(row),
+                false => list.rows.push(row),
+            }
+        }
+        selection.search(&mut hidden);
+        list.internal_count = hidden.len() as u64;
         selection.search(&mut list.rows);
         selection.reduce(&mut list);
         activity::encode(&list)
@@ -48,20 +53,28 @@ pub(super) async fn answer(
     Ok(Ok(encoded.await))
 }
 
-async fn rows(shard: Rc<Shard>, by: Grouping) -> Vec<ClientRow> {
+/// A row for each connection, and whether it [is internal](is_internal).
+async fn rows(shard: Rc<Shard>, by: Grouping) -> Vec<(ClientRow, bool)> {
     let (mut rows, mut slice) = (Vec::new(), TimeSlice::begin());
     for connection in connections(&shard) {
         slice.pause_if_over().await;
         let now = reactor::now();
-        rows.push(ClientRow {
+        let row = ClientRow {
             who: identity(&connection, by, shard.node.id.0),
             connection_count: 1,
             bytes_in: connection.received.bytes_per_second(now),
             bytes_out: connection.sent.bytes_per_second(now),
             age_ms: connection.received.age(now).as_millis() as u64,
-        });
+        };
+        rows.push((row, is_internal(&shard, &connection)));
     }
     rows
+}
+
+/// Whether a broker has opened the connection for itself. Where brokers must prove that, no client can hide behind their client id.
+fn is_internal(shard: &Shard, connection: &ConnectionContext) -> bool {
+    connection.principal.borrow().is_member()
+        || (!shard.node.secret.is_required() && connection.client_id.borrow().starts_with(BROKER_CLIENT_ID))
 }
 
 fn connections(shard: &Shard) -> Vec<Rc<ConnectionContext>> {

@@ -27,6 +27,9 @@ pub struct Clients {
     /// Show at most this many rows.
     #[arg(long, value_name = "COUNT", default_value_t = CLIENTS_LIMIT, value_parser = clap::value_parser!(u32).range(1..=ROWS_MAX as i64))]
     limit: u32,
+    /// Also list the connections between the brokers.
+    #[arg(long)]
+    internal: bool,
     #[command(flatten)]
     watch: Watch,
     #[command(flatten)]
@@ -39,6 +42,7 @@ request!(Clients as flags => cluster::Clients {
     search,
     sort: unless(flags.sort, Sort::In),
     limit: unless(flags.limit, CLIENTS_LIMIT),
+    internal,
 });
 
 impl Clients {
@@ -61,11 +65,20 @@ fn view(answer: Answer<ClientsReport>, is_json: bool) -> View {
         true => View::json(&answer.json),
         false => View::table(&answer.value.table, false),
     };
-    let omitted_count = answer.value.list.omitted_count;
-    if omitted_count > 0 && !is_json {
-        let more = number::counted(omitted_count as usize, "more connection");
-        view.line(&[]);
-        view.line(&[(Style::Plain, &format!("{more}: raise --limit, or use --search"))]);
+    let list = &answer.value.list;
+    for (count, noun, advice) in [
+        (list.internal_count, "internal connection", "add --internal"),
+        (
+            list.omitted_count,
+            "more connection",
+            "raise --limit, or use --search",
+        ),
+    ] {
+        if count > 0 && !is_json {
+            let counted = number::counted(count as usize, noun);
+            view.line(&[]);
+            view.line(&[(Style::Plain, &format!("{counted}: {advice}"))]);
+        }
     }
     answer.warnings.into_iter().for_each(|warning| view.warn(warning));
     view

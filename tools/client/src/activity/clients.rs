@@ -25,6 +25,7 @@ impl Cluster {
         for part in parts {
             list.rows.extend(part.rows);
             list.omitted_count = list.omitted_count.saturating_add(part.omitted_count);
+            list.internal_count = list.internal_count.saturating_add(part.internal_count);
         }
         selection.reduce(&mut list);
         Ok(Clients { list, missing })

@@ -1,7 +1,8 @@
-//! The pages: one folder for each entry of the navigation.
+//! The pages: one folder or file for each entry of the navigation.
 
 mod access;
 mod balance;
+mod clients;
 mod groups;
 mod mirrors;
 mod overview;
@@ -12,13 +13,14 @@ mod transactions;
 
 use crate::route::Section;
 
-pub const SECTIONS: [&Section; 9] = [
+pub const SECTIONS: [&Section; 10] = [
     &overview::SECTION,
     &topics::SECTION,
     &records::SECTION,
     &schemas::SECTION,
     &groups::SECTION,
     &transactions::SECTION,
+    &clients::SECTION,
     &balance::SECTION,
     &mirrors::SECTION,
     &access::SECTION,

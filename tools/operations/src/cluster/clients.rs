@@ -19,6 +19,7 @@ request! {
         /// `None`: by bytes in.
         sort: Option<Sort> => "sort",
         limit: Option<u32> => "limit",
+        internal: bool => "internal",
     }
 }
 
@@ -38,6 +39,7 @@ impl Clients {
         let json = json!({
             "rows": table.to_json(),
             "omitted_connections": list.omitted_count,
+            "internal_connections": list.internal_count,
             "missing": left_out::json(&missing),
         });
         Ok(Answer::new(json, ClientsReport { list, table }).warning(left_out::warnings(&missing)))
@@ -58,6 +60,7 @@ impl Clients {
                 Sort::Name => Order::Name,
             },
             limit: self.limit.unwrap_or(LIMIT) as usize,
+            hides_internal: !self.internal,
         }
     }
 }

@@ -1,8 +1,7 @@
-//! The section Overview: the front page, the clients, and the pages of each broker.
+//! The section Overview: the front page, and the pages of each broker.
 
 mod broker;
 mod brokers;
-mod clients;
 mod configs;
 mod disks;
 mod front;
@@ -21,6 +20,5 @@ pub const SECTION: Section = Section {
         route!(View "broker-configs" => configs::show),
         route!(View "broker-stop" => stop::show),
         route!(View "broker-disks" => disks::show),
-        route!(View "clients" => clients::show),
     ],
 };

@@ -1,4 +1,4 @@
-//! The connected clients of the cluster, or of one broker.
+//! The section Clients: the connected clients of the cluster, or of one broker.
 
 use maud::{Html, html};
 use net::client_list::ClientRow;
@@ -8,12 +8,18 @@ use operations::{Choice, number};
 use crate::html::list::List;
 use crate::html::{self, Tone, form};
 use crate::reply::{Outcome, Page};
+use crate::route::{Section, route};
 use crate::visit::Visit;
+
+pub const SECTION: Section = Section {
+    name: "Clients",
+    routes: &[route!(View "clients" => show)],
+};
 
 /// Ten pages of the list. The brokers search all connections, and return those with the largest numbers.
 const ROWS_MAX: u32 = 1000;
 
-pub async fn show(visit: &Visit) -> Outcome {
+async fn show(visit: &Visit) -> Outcome {
     let query = &visit.query;
     let by = By::ALL
         .iter()
@@ -31,6 +37,7 @@ pub async fn show(visit: &Visit) -> Outcome {
                 _ => Sort::In,
             }),
         limit: Some(ROWS_MAX),
+        internal: query.has("internal"),
     };
     let answer = visit.run(&command).await?;
     let list = &answer.value.list;
@@ -39,6 +46,9 @@ pub async fn show(visit: &Visit) -> Outcome {
         div #remarks data-live {
             @if list.omitted_count > 0 {
                 p.unavailable { "Not listed: " (html::counted(list.omitted_count as usize, "more connection")) ". A search covers them, too, and so does sorting by the largest number." }
+            }
+            @if list.internal_count > 0 {
+                p.remark { "Not listed: " (html::counted(list.internal_count as usize, "internal connection")) " between the brokers." }
             }
             @for warning in &answer.warnings { (html::banner(Tone::Warn, html::name(warning))) }
         }
@@ -95,11 +105,14 @@ fn table(visit: &Visit, rows: &[ClientRow], by: By) -> Html {
         }
     };
     let choices = By::ALL.iter().map(|by| (by.word(), format!("by {}", by.word())));
-    let grouping = html! { label.check { span.muted { "Rows" } (form::select("by", by.word(), choices)) } };
+    let controls = html! {
+        label.check { span.muted { "Rows" } (form::select("by", by.word(), choices)) }
+        (form::checkbox("internal", visit.query.has("internal"), "Internal connections"))
+    };
     list.number("In", |row| Some(row.bytes_in), html::bytes_per_second)
         .ahead()
         .number("Out", |row| Some(row.bytes_out), html::bytes_per_second)
         .sorted_by("In")
-        .controls(&["by"], grouping)
+        .controls(&["by", "internal"], controls)
         .render(visit, html! { p.unavailable { "No clients match this search." } })
 }
