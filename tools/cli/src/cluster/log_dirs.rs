@@ -38,7 +38,7 @@ fn text(report: &LogDirsReport) -> String {
     for one in &uses {
         remedies.row([json!(one.name), json!(one.freed_by)]);
     }
-    let details = [sizes(usages, &uses), remedies, strays(usages)];
+    let details = [sizes(usages, &uses), remedies, topics(report), strays(usages)];
     let tables = std::iter::once(&report.table).chain(details.iter().filter(|table| !table.is_empty()));
     Vec::from_iter(tables.map(Table::to_string)).join("\n\n")
 }
@@ -51,6 +51,20 @@ fn sizes(usages: &[(i32, DiskUsage)], uses: &[&DiskUse]) -> Table {
         let mut cells = vec![json!(broker), json!(usage.path), json!(number::bytes(usage.used))];
         cells.extend(uses.iter().map(|one| json!(number::bytes((one.bytes)(usage)))));
         table.row(cells);
+    }
+    table
+}
+
+fn topics(report: &LogDirsReport) -> Table {
+    let mut table = Table::new(["BROKER", "DIRECTORY", "LARGEST TOPICS", "PARTITIONS", "SIZE"]);
+    for topic in report.largest_topics() {
+        table.row([
+            json!(topic.broker),
+            json!(topic.directory),
+            json!(topic.name),
+            json!(topic.partition_count),
+            json!(number::bytes(topic.bytes)),
+        ]);
     }
     table
 }

@@ -14,7 +14,7 @@ pub const DISK_USES: [DiskUse; 10] = [
     DiskUse {
         name: "LOGS",
         bytes: |usage| usage.logs,
-        freed_by: "retention or compaction, in whole segments; `ringlog topic list --sizes` ranks the topics",
+        freed_by: "retention or compaction, in whole segments; the largest topics are listed below",
     },
     DiskUse {
         name: "INDEXES",

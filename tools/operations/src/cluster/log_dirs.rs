@@ -1,13 +1,19 @@
 //! `ringlog cluster log-dirs`.
 
+use std::cmp::Reverse;
+
 use client::{AskError, Cluster, Disks, refused, retry};
 use net::disk_usage::DiskUsage;
 use net::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 use reactor::join_all;
 use serde_json::{Value, json};
+use types::LeanSort;
 
 use super::{DISK_USES, left_out};
 use crate::{Answer, Error, Table, number, request};
+
+/// Topics that the command names for each directory.
+const LARGEST_TOPICS: usize = 5;
 
 request! {
     pub struct LogDirs: "cluster log-dirs" -> LogDirsReport {
@@ -21,6 +27,27 @@ pub struct LogDirsReport {
     pub table: Table,
     /// The uses of each online directory's file system, with the id of its broker. Only ringlog brokers tell them.
     pub usages: Vec<(i32, DiskUsage)>,
+    /// By broker and directory, and then the largest first.
+    pub topics: Vec<TopicOnDisk>,
+}
+
+/// The replicas of one topic in one directory.
+pub struct TopicOnDisk {
+    pub broker: i32,
+    pub directory: String,
+    pub name: String,
+    pub partition_count: usize,
+    pub bytes: u64,
+}
+
+impl LogDirsReport {
+    /// The largest topics of each directory.
+    pub fn largest_topics(&self) -> impl Iterator<Item = &TopicOnDisk> {
+        let directories = self
+            .topics
+            .chunk_by(|one, next| (one.broker, &one.directory) == (next.broker, &next.directory));
+        directories.flat_map(|topics| topics.iter().take(LARGEST_TOPICS))
+    }
 }
 
 impl LogDirs {
@@ -30,6 +57,7 @@ impl LogDirs {
             let report = LogDirsReport {
                 table: partitions(&answers, false),
                 usages: Vec::new(),
+                topics: Vec::new(),
             };
             return Ok(Answer::new(partitions(&answers, true).to_json(), report));
         }
@@ -40,10 +68,15 @@ impl LogDirs {
                 Some(format!("only the logs are counted: {error}")),
             ),
         };
+        let report = LogDirsReport {
+            table: dirs(&answers, false),
+            usages: disks.directories,
+            topics: topics(&answers),
+        };
         let mut json = dirs(&answers, true).to_json();
         for row in json.as_array_mut().into_iter().flatten() {
-            let of_broker = disks
-                .directories
+            let of_broker = report
+                .usages
                 .iter()
                 .filter(|(broker, _)| row["broker"] == *broker);
             let mut usages = of_broker.map(|(_, usage)| usage);
@@ -51,12 +84,12 @@ impl LogDirs {
             let of_journal = usages.find(|usage| usage.is_journal_disk);
             row["usage"] = own.map_or(Value::Null, usage_json);
             row["journal_disk_usage"] = of_journal.map_or(Value::Null, usage_json);
+            let is_here =
+                |topic: &&TopicOnDisk| row["broker"] == topic.broker && row["directory"] == topic.directory;
+            let largest: Value = report.largest_topics().filter(is_here).map(topic_json).collect();
+            row["largest_topics"] = largest;
         }
         let warnings = left_out::warnings(&disks.missing);
-        let report = LogDirsReport {
-            table: dirs(&answers, false),
-            usages: disks.directories,
-        };
         Ok(Answer::new(json, report).warning(failure).warning(warnings))
     }
 
@@ -83,6 +116,32 @@ impl LogDirs {
         })
         .await
     }
+}
+
+fn topics(answers: &[(i32, DescribeLogDirsResponse)]) -> Vec<TopicOnDisk> {
+    let mut all = Vec::new();
+    for (broker, answer) in answers {
+        for dir in &answer.results {
+            let topics = dir.topics.iter().map(|topic| {
+                let sizes = topic.partitions.iter().map(|one| one.partition_size_bytes);
+                TopicOnDisk {
+                    broker: *broker,
+                    directory: dir.log_dir.to_string(),
+                    name: topic.name.to_string(),
+                    partition_count: topic.partitions.len(),
+                    bytes: sizes.filter_map(|bytes| u64::try_from(bytes).ok()).sum(),
+                }
+            });
+            let mut topics = Vec::from_iter(topics);
+            topics.lean_sort_by_key(|topic| Reverse(topic.bytes));
+            all.append(&mut topics);
+        }
+    }
+    all
+}
+
+fn topic_json(topic: &TopicOnDisk) -> Value {
+    json!({"topic": topic.name, "partitions": topic.partition_count, "bytes": topic.bytes})
 }
 
 fn usage_json(usage: &DiskUsage) -> Value {

@@ -20,6 +20,10 @@ pub fn link(id: impl Display) -> Link {
     Link::to("broker").with("id", id)
 }
 
+fn disks_link(id: i32) -> Link {
+    Link::to("broker-disks").with("id", id)
+}
+
 pub fn id(visit: &Visit) -> Result<i32, Failure> {
     let id = visit.query.number("id")?;
     id.ok_or_else(|| Failure::usage("the field \"id\" is missing"))
@@ -28,7 +32,7 @@ pub fn id(visit: &Visit) -> Result<i32, Failure> {
 pub fn tabs(id: i32) -> Vec<(&'static str, Link)> {
     vec![
         ("Activity", link(id)),
-        ("Disks", Link::to("broker-disks").with("id", id)),
+        ("Disks", disks_link(id)),
         ("Configs", Link::to("broker-configs").with("id", id)),
         ("Before a stop", Link::to("broker-stop").with("id", id)),
     ]
@@ -94,12 +98,11 @@ fn directories(visit: &Visit, one: &Surveyed<'_>) -> Html {
             |dir| html! { code { (html::name(&dir.path)) } },
         )
         .column("File system", brokers::disk)
-        .number(
-            "Used",
-            |dir| dir.space.map(|(free, total)| total.saturating_sub(free)),
-            number::bytes,
-        )
         .number("Total", |dir| dir.space.map(|(_, total)| total), number::bytes)
+        // The total minus the free space is not the used space: it includes the blocks that are reserved for root.
+        .column("Used", |dir| {
+            html::link(&disks_link(dir.broker), "by use and topic")
+        })
         .render(visit, html! { p.unavailable { (unknown) } })
 }
 

@@ -3,12 +3,14 @@
 use http::StatusCode;
 use maud::{Html, html};
 use net::disk_usage::DiskUsage;
-use operations::cluster::{DISK_USES, LogDirs, stray_freed_by};
+use operations::cluster::{DISK_USES, LogDirs, TopicOnDisk, stray_freed_by};
 use operations::number;
 
 use super::broker;
 use crate::failure::Failure;
+use crate::html::list::List;
 use crate::html::{self, Tone};
+use crate::link::Link;
 use crate::reply::{Outcome, Page};
 use crate::visit::Visit;
 
@@ -28,10 +30,36 @@ pub async fn show(visit: &Visit) -> Outcome {
     let body = html! {
         @for warning in &answer.warnings { (html::banner(Tone::Warn, html::name(warning))) }
         @for (_, usage) in &answer.value.usages { (directory(usage)) }
+        (html::section("Topics", topics(visit, &answer.value.topics)))
+        p.remark { "A topic's size includes its newest records, which only the journal may have so far." }
     };
     Ok(Page::new(format!("Broker {id}"), command, answer.json, body)
         .tabs(broker::tabs(id))
         .into())
+}
+
+fn topics(visit: &Visit, topics: &[TopicOnDisk]) -> Html {
+    let mut list = List::new("topics", topics).text(
+        "Topic",
+        |topic| &topic.name,
+        |topic| html::link(&Link::topic(&topic.name), &topic.name),
+    );
+    if topics.iter().any(|topic| topic.directory != topics[0].directory) {
+        list = list.text(
+            "Directory",
+            |topic| &topic.directory,
+            |topic| html! { code { (html::name(&topic.directory)) } },
+        );
+    }
+    list.number(
+        "Partitions",
+        |topic| Some(topic.partition_count as u64),
+        number::grouped,
+    )
+    .number("Size", |topic| Some(topic.bytes), number::bytes)
+    .ahead()
+    .sorted_by("Size")
+    .render(visit, html! { p.unavailable { "This broker has no replicas." } })
 }
 
 fn directory(usage: &DiskUsage) -> Html {
@@ -48,7 +76,7 @@ fn directory(usage: &DiskUsage) -> Html {
         h2 { (html::name(&usage.path)) }
         p.muted {
             (number::bytes(usage.used)) " are used on its file system"
-            @if usage.reserved > 0 { ", and " (number::bytes(usage.reserved)) " are reserved for root" }
+            @if usage.reserved > 0 { ", and " (number::bytes(usage.reserved)) " are reserved for root: those are neither used nor free" }
             "."
         }
         div.scroll { table aria-label="uses" {
