@@ -23,11 +23,16 @@ def run(t):
         code, out, _ = new.run(f"mirror check --source PLAINTEXT://{source.bootstrap}")
         assert code == 1 and "problem of topic payments: name_taken" in out and "to do: " in out, (code, out)
         new.text("topic delete payments")
+        checked = new.json(f"mirror check --source {source.bootstrap} --topic", "orders, payments")["topics"]
+        assert [topic["name"] for topic in checked] == ["orders", "payments"], checked
+        assert not new.json(f"mirror check --source {source.bootstrap} --exclude orders,payments")["topics"]
+        assert "repeat --group" in new.refused(f"mirror create old --source {source.bootstrap} --group a,b")
         last = new.text(f"mirror check --source {source.bootstrap}").splitlines()[-1].strip()
         assert last == f"ringlog mirror create old --source {source.bootstrap} -b {target.bootstrap}", last
 
     with t.case("a link shows in its status, in the health of the cluster and in the description of its topics"):
         assert "ringlog mirror promote old" in new.text(f"mirror create old --source {source.bootstrap} --throttle 50MB")
+        assert "exists already" in new.text(f"mirror create old --source {source.bootstrap} --throttle 50MB")
         wait_until(lambda: new.text("mirror list").startswith(f"link old from {source.bootstrap}: copying, lag 0 records"), "the copy")
         assert [(lag["link"], lag["lag_records"]) for lag in json.loads(new.run("cluster health --json")[1])["mirrors"]] == [("old", 0)]
         assert "mirrors" not in json.loads(old.run("cluster health --json")[1])
@@ -48,17 +53,19 @@ def run(t):
         error = json.loads(err.splitlines()[-1])["error"]
         assert (code, error["code"]) == (1, "UNFINISHED") and "mirror promote old --topic orders --cancel" in error["message"], err
         assert link()["state"] == "promoting"
-        new.text("mirror promote old --topic orders --cancel")
+        assert new.json("mirror promote old --topic orders --cancel")["cancelled"] == ["orders"]
+        assert new.text("mirror promote old --cancel") == "link old had no promotion to cancel\n"
         assert {topic["phase"] for topic in link()["topics"]} == {"copying"}
         source.start()
 
     with t.case("promote and failover return when the topics take writes, and only then can the link be deleted"):
         new.text("mirror pause old")
-        assert link()["state"] == "paused"
+        assert (link()["state"], link()["lag_records"]) == ("paused", None)
         new.text("mirror resume old")
         assert new.json("mirror promote old --topic orders")["topics"] == ["orders"]
         new.produce("orders", 0, 1)
         new.refused("mirror delete old")
+        assert "has not promoted topic payments" in new.refused("mirror rollback old --topic orders --topic payments")
         said = new.text("mirror failover old")
         assert said.startswith("the failover loses ") and "failed over topic payments" in said, said
         new.produce("payments", 0, 1)

@@ -1,5 +1,8 @@
 """The metrics that the alerts read, and `cluster health`."""
 
+import json
+import math
+
 from samples import assert_failing, health, metric
 from waiting import same
 
@@ -21,6 +24,15 @@ def await_metric(link, name, holds):
 def await_health(link, reasons):
     """These reasons alone leave the cluster healthy."""
     link.wait(lambda: same(health(link.target), (0, reasons, [])), "the health")
+
+
+def await_unknown_lag(link):
+    def shown():
+        links = json.loads(link.target.run("cluster", "health", "--json", check=False)[1]).get("mirrors", [])
+        return [(one["lag_records"], one["is_partial"]) for one in links]
+
+    await_metric(link, "lag_records", math.isnan)
+    link.wait(lambda: same(shown(), [(None, True)]), "an unknown lag in the health")
 
 
 def copying(scene):
@@ -47,6 +59,7 @@ def lag(scene):
     await_health(link, [])
     link.run("pause")
     await_metric(link, "paused", lambda value: value == 1)
+    await_unknown_lag(link)
 
 
 def outage(scene):
@@ -55,12 +68,13 @@ def outage(scene):
     link.source.nodes[0].kill()
     link.wait(lambda: assert_failing(link.target, ["mirror_problems"]), "a note of the health")
     await_metric(link, "problems", lambda count: count > 0)
+    await_unknown_lag(link)
     for name in ["lag_seconds", "group_offsets_age_seconds"]:
         before = metric(link.target, name, link.name)
         await_metric(link, name, lambda seconds, before=before: seconds > before + 1)
     link.source.nodes[0].start()
     await_health(link, [])
-    for name in ["problems", "stopped_partitions"]:
+    for name in ["problems", "stopped_partitions", "lag_records"]:
         await_metric(link, name, lambda count: count == 0)
 
 

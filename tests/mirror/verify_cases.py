@@ -38,7 +38,7 @@ def await_cleaned(side, topic, offset):
 
 
 def planted(scene):
-    """verify names each planted difference of topics, partitions, log bounds, batches, keys, transactions, group offsets and ACLs"""
+    """verify names each planted difference of topics, partitions, configs, log bounds, batches, keys, transactions, group offsets and ACLs"""
     source, target = (scene.ringlog(settings=AUTHORIZER | {"log.cleaner.backoff.ms": 100}) for _ in range(2))
     plain, compacted = ["start", "wider", "gone", "crc", "short", "open", "lag"], ["value", "revived"]
 
@@ -67,6 +67,7 @@ def planted(scene):
     source.create("planted-new")
     source.client.delete_topic("planted-gone")
     source.client.add_partitions("planted-wider", 2)
+    source.run("config", "set", "--topic", "planted-wider", "retention.ms=-1")
     same(source.delete_records("planted-start", 1), 0)
     rewrite("crc", first, [("b", "2")])
     rewrite("short", first)
@@ -82,18 +83,20 @@ def planted(scene):
 
     found = verify(link)["differences"]
     same([f"{one['kind']} {one['group'] or one['topic']}".replace("planted-", "") for one in found], [
-        "acl None", "acl None", "batch crc", "batch open", "group_offset behind", "group_offset deleted", "group_offset reset",
+        "acl None", "acl None", "batch crc", "batch open", "config wider", "group_offset behind", "group_offset deleted", "group_offset reset",
         "key revived", "key value", "log_end lag", "log_end revived", "log_end short", "log_start start", "partitions wider",
         "topic gone", "topic new", "transaction open"])
     said = target.refusal("mirror", "verify", link.name)
     for words in ["User:revoked from * exists only here", "User:granted from * exists only on the source", "the offsets 1 to 1 with the CRC",
-                  '"a" has no record on the source, and a value at offset 0 here', "17 differences"]:
+                  '"a" has no record on the source, and a value at offset 0 here',
+                  'retention.ms is "-1" on the source, and "604800000" here', "18 differences"]:
         assert words in said, said
     assert "no topic planted-typo" in target.refusal("mirror", "verify", link.name, "--topic", "planted-typo", codes=(1, 2))
     # A cluster is equal to itself.
     target.refusal("mirror", "verify", link.name, "--to-bootstrap", target.bootstrap, "--timeout-ms", 500)
     link.run("resume")
     assert_verified(link, "--topic", "planted-lag", "--no-groups", "--no-acls")
+    assert_verified(link, "--topic", "planted-wider", "--no-groups", "--no-acls")
     link.await_problem("source_replaced", "planted-crc")
     same([one["kind"] for one in verify(link, "--topic", "planted-crc", "--no-records", "--no-acls", seconds=0)["differences"]], ["stopped"])
 

@@ -144,11 +144,11 @@ pub struct LinkChange {
 pub struct LinkStatus {
     pub link: MirrorLink,
     pub state: State,
-    /// The sum over the partitions whose lag is known.
+    /// The sum over the partitions.
     pub lag_records: u64,
     /// The largest lag of a partition.
     pub lag_seconds: f64,
-    /// The lag of some partitions is not known.
+    /// See [`crate::Lag::is_partial`].
     pub is_partial: bool,
     /// The problems of the link as a whole, and of topics that could not become mirrors.
     pub problems: Vec<TopicProblem>,
@@ -222,6 +222,9 @@ pub struct PartitionProgress {
     pub high_watermark: Offset,
     /// The source's high watermark in its last response; `None` before the first.
     pub source_end: Option<Offset>,
+    /// The source does not report on the partition now, so its end may be higher.
+    #[serde(default)]
+    pub is_partial: bool,
     /// The source has confirmed in this leader epoch that this log is a prefix of its own.
     pub is_verified: bool,
     /// The time since the mirror last had everything that the source had.

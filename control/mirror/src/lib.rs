@@ -4,6 +4,7 @@
 
 mod api;
 mod check;
+mod lag;
 mod observed;
 pub mod planted;
 mod problem;
@@ -22,6 +23,7 @@ pub mod topics;
 
 pub use api::*;
 pub use check::*;
+pub use lag::Lag;
 pub use observed::{ObservedMirror, ObservedPartition, SourceEnds, SourceLogs};
 pub use problem::{Problem, ProblemKind};
 pub use summary::{listed, summarize_omissions, summarize_problems};

@@ -122,6 +122,7 @@ pub(crate) mod fixtures {
                 end: Offset(*end),
                 high_watermark: Offset(*end),
                 source_end: Some(Offset(*end)),
+                is_partial: false,
                 is_verified: true,
                 lag_seconds: 0.0,
                 problem: None,

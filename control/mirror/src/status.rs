@@ -9,7 +9,7 @@ use types::Offset;
 use uuid::Uuid;
 
 use crate::{
-    FailoverReport, LinkStatus, LinkTaskStatus, ObservedMirror, ObservedPartition, PartitionProgress,
+    FailoverReport, Lag, LinkStatus, LinkTaskStatus, ObservedMirror, ObservedPartition, PartitionProgress,
     Problem, ProblemKind, State, StrayWrite, TopicStatus,
 };
 
@@ -73,10 +73,10 @@ pub fn merge(facts: LinkFacts, listed: Partitions) -> LinkStatus {
     });
     let topics: Vec<TopicStatus> = topics.collect();
     // A problem with a topic is one that keeps a topic of the source from becoming a mirror.
-    let is_stopped = topics.iter().any(|topic| topic.state == State::Stopped)
-        || problems
-            .iter()
-            .any(|found| found.topic.is_some() || phases.is_empty());
+    let lacks_mirrors = problems
+        .iter()
+        .any(|found| found.topic.is_some() || phases.is_empty());
+    let is_stopped = lacks_mirrors || topics.iter().any(|topic| topic.state == State::Stopped);
     let state = if phases.contains(&MirrorPhase::FailingOver) {
         State::FailingOver
     } else if phases.contains(&MirrorPhase::Promoting) {
@@ -86,12 +86,17 @@ pub fn merge(facts: LinkFacts, listed: Partitions) -> LinkStatus {
     } else {
         copying_state(&link, is_stopped)
     };
-    let lags = topics.iter().map(|topic| topic.lag_records);
+    // Nothing measures the records of a topic without a mirror, and a paused link does not see new topics.
+    let unmirrored = Lag {
+        is_partial: state != State::Promoted && (lacks_mirrors || link.is_paused),
+        ..Lag::default()
+    };
+    let lag = topics.iter().map(TopicStatus::lag).fold(unmirrored, Lag::and);
     LinkStatus {
         state,
-        lag_records: lags.fold(0, u64::saturating_add),
-        lag_seconds: topics.iter().map(|topic| topic.lag_seconds).fold(0.0, f64::max),
-        is_partial: topics.iter().any(|topic| topic.is_partial),
+        lag_records: lag.records,
+        lag_seconds: lag.seconds,
+        is_partial: lag.is_partial,
         link,
         problems,
         topics,
@@ -167,17 +172,13 @@ fn topic_status(
         status.failover = is_failover.then(|| known.failover.unwrap_or_default());
         return status;
     }
+    let mut lag = Lag::default();
     for partition in &mirror.partitions {
-        let progress = partition.progress.as_ref();
-        match progress.and_then(|progress| Some(progress.source_end?.0.saturating_sub(progress.end.0))) {
-            Some(lag) => status.lag_records = status.lag_records.saturating_add(lag.max(0).unsigned_abs()),
-            None => status.is_partial = true,
-        }
-        status.lag_seconds = progress
-            .map_or(0.0, |one| one.lag_seconds)
-            .max(status.lag_seconds);
-        status.partitions.extend(partition_status(mirror.id, partition));
+        let progress = partition_status(link, mirror.id, partition);
+        lag = lag.and(progress.as_ref().map_or(Lag::UNKNOWN, PartitionProgress::lag));
+        status.partitions.extend(progress);
     }
+    (status.lag_records, status.lag_seconds, status.is_partial) = (lag.records, lag.seconds, lag.is_partial);
     let problems = || {
         status
             .partitions
@@ -216,11 +217,17 @@ fn topic_status(
 }
 
 /// `None`: nothing is known about the partition.
-fn partition_status(topic_id: Uuid, partition: &ObservedPartition) -> Option<PartitionProgress> {
+fn partition_status(
+    link: &MirrorLink,
+    topic_id: Uuid,
+    partition: &ObservedPartition,
+) -> Option<PartitionProgress> {
     let problem = partition.problem();
     match &partition.progress {
         Some(progress) => Some(PartitionProgress {
             problem,
+            // The leader may not know of the pause yet.
+            is_partial: progress.is_partial || link.is_paused,
             ..progress.clone()
         }),
         None => Some(PartitionProgress {
@@ -230,6 +237,7 @@ fn partition_status(topic_id: Uuid, partition: &ObservedPartition) -> Option<Par
             end: Offset::NONE,
             high_watermark: Offset::NONE,
             source_end: None,
+            is_partial: true,
             is_verified: false,
             lag_seconds: 0.0,
             problem: Some(problem?),
@@ -315,6 +323,28 @@ mod tests {
             (5, true, State::Copying)
         );
         assert_eq!(partial.topics[0].partitions.len(), 2);
+    }
+
+    /// Breaks in production: a script waits for a lag of 0, and takes a paused link or one without its source for a complete copy.
+    #[test]
+    fn an_unknown_lag_is_null_in_the_json() {
+        let lags = |change: fn(&mut LinkFacts)| {
+            let mut facts = facts(vec![mirror("a", MirrorPhase::Copying, &[10])]);
+            change(&mut facts);
+            let link = merge(facts, Partitions::All).to_json();
+            let topic = &link["topics"][0];
+            [&link, topic, &topic["partitions"][0]].map(|json| json["lag_records"].as_u64())
+        };
+        assert_eq!(lags(|_| {}), [Some(0); 3]);
+        assert_eq!(lags(|facts| facts.link.is_paused = true), [None; 3]);
+        assert_eq!(
+            lags(|facts| progress(&mut facts.mirrors[0], 0).is_partial = true),
+            [None; 3]
+        );
+        assert_eq!(
+            lags(|facts| facts.link_task.problems = vec![of_topic("b", ProblemKind::NameTaken)]),
+            [None, Some(0), Some(0)]
+        );
     }
 
     /// Breaks in production: a diverged partition disappears from the status with its leader, or behind an outage of the source.

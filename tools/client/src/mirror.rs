@@ -1,10 +1,11 @@
 //! The admin API of mirrors.
 
+use mirror::topics::SourceConfig;
 use mirror::{LinkStatus, MirrorRequest, MirrorResponse, ProblemKind};
 use net::activity::{self, Question};
 
 use super::service_api::ServiceApi;
-use super::{AskError, Cluster};
+use super::{AskError, Cluster, ConfigEntry, ConfigSource};
 
 const API: ServiceApi = ServiceApi {
     what: "mirror",
@@ -23,6 +24,17 @@ impl Cluster {
     #[reactor::boxed(?Send)]
     pub async fn mirror_at(&self, broker: i32, request: &MirrorRequest) -> Result<MirrorResponse, AskError> {
         response(&API.ask_broker(self, broker, &question(request)).await?)
+    }
+}
+
+impl From<ConfigEntry> for SourceConfig {
+    fn from(entry: ConfigEntry) -> SourceConfig {
+        SourceConfig {
+            is_override: entry.source == ConfigSource::Topic,
+            is_set: entry.is_set(),
+            value: entry.value.filter(|_| !entry.is_sensitive),
+            name: entry.name,
+        }
     }
 }
 

@@ -17,7 +17,7 @@ use mirror::topics::{COMPACTION_CONFIGS, compacts_as_much};
 use shard::{Shard, topic_config};
 use uuid::Uuid;
 
-use super::catalog::{TOPICS_PER_REQUEST, source_config};
+use super::catalog::TOPICS_PER_REQUEST;
 use super::host::Host;
 use super::local;
 use super::source::problem_of;
@@ -99,7 +99,7 @@ async fn confirm(
             if let Some(Ok(configs)) = configs.remove(&*topic.name)
                 && found.iter().any(|one| one.name == *topic.name && has_id(one.id))
                 && compacts_as_much(
-                    &Vec::from_iter(configs.into_iter().map(source_config)),
+                    &Vec::from_iter(configs.into_iter().map(Into::into)),
                     &topic.config,
                 )
             {

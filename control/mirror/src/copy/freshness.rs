@@ -48,6 +48,8 @@ pub(super) struct Freshness {
 const MARKS_MAX: usize = 32;
 /// The source answers a waiting fetch as soon as it has a record. So a complete mirror has no lag until the response is overdue.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
+/// An idle fetch returns twice a second. The source's end counts as current for this time, so that a late response changes nothing.
+const END_CURRENT_FOR: Duration = Duration::from_secs(3);
 /// A new leader usually has a response by then, which is more exact than a timestamp.
 const FIRST_RESPONSE_WITHIN: Duration = Duration::from_secs(5);
 /// With a tiny `delete.retention.ms`, no copy would survive an election or a burst of records. So shorter times do not count. Guesses.
@@ -77,6 +79,14 @@ impl Freshness {
 
     pub fn source_end(&self) -> Option<Offset> {
         self.source_end
+    }
+
+    /// Whether the source would have reported a higher end than [`Freshness::source_end`].
+    pub fn is_source_end_current(&self, now: Instant) -> bool {
+        !self.is_interrupted
+            && self
+                .heard_at
+                .is_some_and(|at| now.saturating_since(at) <= END_CURRENT_FOR)
     }
 
     /// The source has reported its end, but the copy cannot continue.

@@ -37,7 +37,7 @@ use super::pace::Window;
 use super::problems;
 use super::run::BatchRun;
 use crate::planted::{self, Bug};
-use crate::{Problem, ProblemKind};
+use crate::{Lag, Problem, ProblemKind};
 
 mod responses;
 
@@ -314,6 +314,18 @@ impl PartitionCopy {
     /// The time since the mirror last had everything that the source had.
     pub fn lag(&self, now: Instant) -> Duration {
         self.freshness.lag(now)
+    }
+
+    /// The lag in records and seconds. It is partial during a pause, a failure, a stop or a silence of the source.
+    pub fn full_lag(&self, now: Instant) -> Lag {
+        let missing = self
+            .source_end()
+            .map_or(0, |end| end.0.saturating_sub(self.log.end.0));
+        Lag {
+            records: missing.max(0).unsigned_abs(),
+            seconds: self.lag(now).as_secs_f64(),
+            is_partial: !self.freshness.is_source_end_current(now),
+        }
     }
 
     /// Whether only the timestamp of the log's last batch can tell how long earlier leaders have copied.

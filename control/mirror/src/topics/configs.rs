@@ -319,6 +319,24 @@ pub fn compacts_as_much(source: &[SourceConfig], mirror: &TopicConfig) -> bool {
         && !COMPACTING.into_iter().zip(own).any(keeps_longer)
 }
 
+/// The configs that follow the source, and have another value on the mirror: each name with the source's value and the mirror's.
+pub fn differing_configs<'a>(
+    source: &'a [SourceConfig],
+    mirror: &'a [SourceConfig],
+) -> impl Iterator<Item = [&'a str; 3]> {
+    source.iter().filter_map(|config| {
+        let (name, value) = (config.name.as_str(), config.value.as_deref()?);
+        let own = mirror.iter().find(|own| own.name == name)?;
+        let own_value = own.value.as_deref()?;
+        // Whether these follow depends on the features of the mirror's cluster.
+        let is_optional = name.starts_with("flush.") || name.starts_with("confluent.");
+        let is_carried = config.is_override && !is_optional && parse(name, value).is_some();
+        let follows = EFFECTIVE.contains(&name) || is_carried || own.is_override;
+        (follows && !is_local_to_mirror(name) && !is_same(name, value, own_value))
+            .then_some([name, value, own_value])
+    })
+}
+
 fn value_of<'a>(source: &'a [SourceConfig], name: &str) -> Option<&'a str> {
     source.iter().find(|config| config.name == name)?.value.as_deref()
 }

@@ -6,7 +6,9 @@ mod empty;
 mod verdict;
 
 pub use backoff::AdoptionBackoff;
-pub use configs::{COMPACTION_CONFIGS, ConfigRules, MirrorConfigs, SourceConfig, Target, compacts_as_much};
+pub use configs::{
+    COMPACTION_CONFIGS, ConfigRules, MirrorConfigs, SourceConfig, Target, compacts_as_much, differing_configs,
+};
 pub use empty::{TopicContent, judge_empty};
 pub use verdict::{
     NameConflict, TopicFacts, Verdict, judge, judge_taken, name_collides, replication_factors, source_deleted,

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use operations::CommandLine;
-use operations::mirror::findings;
+use operations::mirror::{Created, findings};
 use operations::number::counted;
 
 use super::show;
@@ -46,14 +46,17 @@ request!(Create as flags => mirror::Create {
 impl Create {
     pub fn run(self) -> Result<(), CliError> {
         let answer = self.target.ask(&self.request())?;
-        let status = &answer.value;
+        let Created { status, is_new } = &answer.value;
         let next = |command| self.target.suggest(CommandLine::new(command).operand(&self.name));
         show::print(&self.target, &answer.json, |view| {
             let mirrors = counted(status.topics.len(), "topic");
-            let line = format!(
-                "created link {}: it copies {mirrors} from {}",
-                self.name, status.link.source
-            );
+            let (name, source) = (&self.name, &status.link.source);
+            let line = match is_new {
+                true => format!("created link {name}: it copies {mirrors} from {source}"),
+                false => {
+                    format!("link {name} exists already with these settings: it has {mirrors} from {source}")
+                }
+            };
             view.line(&[(Style::Plain, &line)]);
             show::findings(view, &findings::of_link(status));
             let caution = "Spark and other applications that store their own offsets take a mirror's lag for data loss: \

@@ -36,7 +36,7 @@ enum Action {
     /// Show the state, the lag and the problems of links and their topics.
     #[command(visible_alias = "list")]
     Status(status::Status),
-    /// Compare the records, group offsets and ACLs of both clusters. Changes nothing.
+    /// Compare the records, topic configs, group offsets and ACLs of both clusters. Changes nothing.
     Verify(verify::Verify),
     /// Make mirrors writable as soon as nothing is missing. Stop the source's producers first.
     Promote(promote::Promote),

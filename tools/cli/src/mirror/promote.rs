@@ -63,17 +63,22 @@ impl Promote {
             return self.rehearse();
         }
         if self.cancel {
-            return self.target.show(&self.cancellation(), |()| {
-                format!("cancelled the promotion of link {}", self.link)
-            });
+            return self
+                .target
+                .show(&self.cancellation(), |topics| match topics.is_empty() {
+                    true => format!("link {} had no promotion to cancel", self.link),
+                    false => format!("cancelled the promotion of {}", listed("topic", topics)),
+                });
         }
         if self.no_wait {
             let answer = self.target.change(&self.request(), &self.confirm)?;
-            self.target.print(answer, |begun| {
-                format!(
-                    "the promotion has begun; `ringlog mirror status {}` shows when it has ended",
+            self.target.print(answer, |begun| match begun.topics.is_empty() {
+                true => nothing_left(begun),
+                false => format!(
+                    "the promotion of {} has begun; `ringlog mirror status {}` shows when it has ended",
+                    listed("topic", &begun.topics),
                     begun.link
-                )
+                ),
             });
             return Ok(());
         }
@@ -187,13 +192,17 @@ fn print(target: &Target, verb: &str, transition: &Transition, status: &LinkStat
 
 fn outcome(view: &mut View, verb: &str, transition: &Transition) {
     let line = match transition.topics.is_empty() {
-        true => format!("no topic of link {} was left to make writable", transition.link),
+        true => nothing_left(transition),
         false => format!(
             "{verb} {}: producers can write here now",
             listed("topic", &transition.topics)
         ),
     };
     view.line(&[(Style::Good, &line)]);
+}
+
+fn nothing_left(transition: &Transition) -> String {
+    format!("no topic of link {} was left to make writable", transition.link)
 }
 
 #[cfg(test)]

@@ -6,12 +6,13 @@ use clap::Args;
 use client::{Cluster, is_lasting_stop};
 use mirror::LinkStatus;
 use operations::listed;
-use operations::mirror::Status;
+use operations::mirror::{Status, still_stopped};
+use serde_json::json;
 
+use crate::CliError;
 use crate::confirm::Confirm;
 use crate::request::request;
 use crate::target::Target;
-use crate::{CliError, output};
 
 /// A guess: a truncation takes a few changes of the metadata, and the time to save the records.
 const TRUNCATION_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,24 +38,27 @@ request!(Resume => mirror::Resume { link, truncate, topics });
 
 impl Resume {
     pub fn run(self) -> Result<(), CliError> {
-        let left = self.target.run(async |cluster| {
-            let answer = self
+        let answer = self.target.run(async |cluster| {
+            let mut answer = self
                 .target
                 .change_on(&cluster, &self.request(), &self.confirm)
                 .await?;
-            let topics = self
-                .target
-                .print(answer, |_| format!("resumed link {}", self.link));
             // A promotion that a script starts next would fail at a stop that is about to end.
-            Ok(await_truncations(&cluster, &self.link, topics).await)
+            let left = await_truncations(&cluster, &self.link, answer.value.clone()).await;
+            answer.value.retain(|topic| !left.contains(topic));
+            answer.json["truncated"] = json!(answer.value);
+            answer.json["still_stopped"] = json!(left);
+            answer.warnings.extend(still_stopped(&self.link, &left));
+            Ok(answer)
         })?;
-        if !left.is_empty() {
-            output::warn(&format!(
-                "still stopped: {}; `ringlog mirror status {}` says why",
-                listed("topic", &left),
-                self.link
-            ));
-        }
+        self.target.print(answer, |truncated| match truncated.is_empty() {
+            true => format!("resumed link {}", self.link),
+            false => format!(
+                "resumed link {}, and truncated {}",
+                self.link,
+                listed("topic", truncated)
+            ),
+        });
         Ok(())
     }
 }

@@ -16,10 +16,10 @@ pub struct Source {
     /// ringlog.mirror.config.dir.
     #[arg(long = "source-config", value_name = "FILE_NAME", value_parser = parse_config_name)]
     config_file: Option<String>,
-    /// Only topics whose whole name matches this regular expression; can be repeated. By default, all topics.
+    /// Only topics whose whole name matches one of these regular expressions, separated by commas; can be repeated. By default, all topics.
     #[arg(long = "topic", value_name = "PATTERN")]
     topics: Vec<String>,
-    /// Leave out topics whose whole name matches this regular expression; can be repeated.
+    /// Leave out topics whose whole name matches one of these regular expressions, separated by commas; can be repeated.
     #[arg(long = "exclude", value_name = "PATTERN")]
     excluded_topics: Vec<String>,
     /// Limit for the copy on each broker, in bytes per second (also 50MB or 1GiB).

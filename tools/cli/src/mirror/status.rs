@@ -2,7 +2,7 @@
 
 use clap::Args;
 use client::{MirrorLag, problem_name};
-use mirror::LinkStatus;
+use mirror::{Lag, LinkStatus};
 use operations::mirror::{findings, text};
 use serde_json::{Value, json};
 
@@ -38,7 +38,7 @@ impl Status {
             let look = async || {
                 let links = request.links(&cluster).await?;
                 if self.target.json {
-                    return Ok(View::json(&json!({"links": links})));
+                    return Ok(View::json(&operations::mirror::Status::json(&links)));
                 }
                 let mut view = View::text();
                 self.add(&mut view, &links);
@@ -107,8 +107,8 @@ fn topics(status: &LinkStatus) -> Table {
             json!(state),
             json!(topic.partition_count),
             json!(topic.stopped_count),
-            json!(lag),
-            seconds(lag.map(|_| topic.lag_seconds)),
+            lag.map_or(Value::Null, records),
+            lag.map_or(Value::Null, seconds),
         ]);
         table.style("STATE", style);
     }
@@ -128,14 +128,14 @@ fn partitions(status: &LinkStatus) -> Table {
     let mut table = Table::new(columns).with_unit(&["LAG"], number::grouped);
     for topic in &status.topics {
         for partition in &topic.partitions {
-            let lag = text::partition_lag(partition);
+            let lag = partition.lag();
             table.row([
                 json!(topic.name),
                 json!(partition.partition),
                 json!(partition.end.is_some().then_some(partition.end)),
                 json!(partition.source_end),
-                json!(lag),
-                seconds(lag.map(|_| partition.lag_seconds)),
+                records(lag),
+                seconds(lag),
                 json!(
                     partition
                         .problem
@@ -148,8 +148,17 @@ fn partitions(status: &LinkStatus) -> Table {
     table
 }
 
-fn seconds(seconds: Option<f64>) -> Value {
-    json!(seconds.map(|seconds| (seconds * 10.0).round() / 10.0))
+/// A lower bound ends with a plus.
+fn records(lag: Lag) -> Value {
+    match lag.known_records() {
+        None => json!("unknown"),
+        Some(records) if lag.is_partial => json!(format!("{records}+")),
+        Some(records) => json!(records),
+    }
+}
+
+fn seconds(lag: Lag) -> Value {
+    json!(lag.known_seconds().map(|seconds| (seconds * 10.0).round() / 10.0))
 }
 
 #[cfg(test)]
@@ -183,6 +192,7 @@ mod tests {
             name: "pay".to_owned(),
             state: State::Stopped,
             lag_records: 0,
+            lag_seconds: 0.0,
             is_partial: true,
             stopped_count: 6,
             problem: Some(Problem::new(ProblemKind::Denied, "No.\n\u{1b}[2J", "Allow READ.")),
@@ -216,9 +226,9 @@ mod tests {
                 "  the offsets of 2 groups were copied 1 s ago",
                 "  at most 50.0 MB/s on each broker",
                 "",
-                "TOPIC   STATE    PARTITIONS  STOPPED   LAG  LAG-SECONDS",
-                "orders  copying           6        0  1200          3.0",
-                "pay     stopped           6        6     -            -",
+                "TOPIC   STATE    PARTITIONS  STOPPED  LAG      LAG-SECONDS",
+                "orders  copying           6        0  1200             3.0",
+                "pay     stopped           6        6  unknown            -",
                 "",
                 "problem of topic pay: denied",
                 r"  No.\n\u{1b}[2J",

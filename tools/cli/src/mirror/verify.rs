@@ -23,7 +23,7 @@ pub struct Verify {
     /// Compare only this topic. Can be repeated [default: all].
     #[arg(long = "topic", value_name = "TOPIC")]
     topics: Vec<String>,
-    /// How long the link may take to copy the next record, or a new topic, log start, group offset or ACL, before that is a difference.
+    /// How long the link may take to copy the next record, or a new topic, config, log start, group offset or ACL, before that is a difference.
     #[arg(long, value_name = "DURATION", default_value = "45s", value_parser = parse_duration)]
     wait: Duration,
     /// Do not read the records of both clusters.

@@ -2,7 +2,7 @@
 //!
 //! Subjects hold no lag or offset. They would change all the time, and `cluster health --watch` prints each change.
 
-use mirror::{LinkStatus, State, TopicStatus};
+use mirror::{Lag, LinkStatus, State, TopicStatus};
 use serde_json::{Value, json};
 
 use crate::is_lasting_stop;
@@ -15,10 +15,7 @@ const LAG_SECONDS_MAX: f64 = 300.0;
 pub struct MirrorLag {
     pub link: String,
     pub state: State,
-    pub records: u64,
-    pub seconds: f64,
-    /// The lag of some partitions is not known.
-    pub is_partial: bool,
+    pub lag: Lag,
 }
 
 impl MirrorLag {
@@ -26,20 +23,14 @@ impl MirrorLag {
         MirrorLag {
             link: status.link.name.clone(),
             state: status.state,
-            records: status.lag_records,
-            seconds: status.lag_seconds,
-            is_partial: status.is_partial,
+            lag: status.lag(),
         }
     }
 
     pub(super) fn to_json(&self) -> Value {
-        json!({
-            "link": self.link,
-            "state": self.state,
-            "lag_records": self.records,
-            "lag_seconds": self.seconds,
-            "is_partial": self.is_partial,
-        })
+        let mut json = json!({"link": self.link, "state": self.state});
+        self.lag.write_to(&mut json);
+        json
     }
 }
 

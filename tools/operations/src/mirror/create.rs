@@ -5,8 +5,8 @@ use config::MirrorLink;
 use mirror::{CheckReport, LinkStatus, MirrorRequest, MirrorResponse};
 use serde_json::json;
 
-use super::Source;
 use super::ask::{ask, change, only_link};
+use super::{Source, Status, patterns};
 use crate::{Answer, Error, FLATTEN, OPERAND, request};
 
 request! {
@@ -16,7 +16,7 @@ request! {
 }
 
 request! {
-    pub struct Create: "mirror create" -> LinkStatus {
+    pub struct Create: "mirror create" -> Created {
         name: String => OPERAND,
         source: Source => FLATTEN,
         groups: Vec<String> => "group",
@@ -25,6 +25,12 @@ request! {
         no_quotas: bool => "no-quotas",
         follow_truncation: bool => "follow-truncation",
     }
+}
+
+pub struct Created {
+    pub status: LinkStatus,
+    /// False if the link has existed with the same settings.
+    pub is_new: bool,
 }
 
 impl Check {
@@ -58,16 +64,22 @@ impl Check {
 }
 
 impl Create {
-    async fn ask(&self, cluster: &Cluster) -> Result<Answer<LinkStatus>, Error> {
+    async fn ask(&self, cluster: &Cluster) -> Result<Answer<Created>, Error> {
         let link = MirrorLink {
-            groups: self.groups.clone(),
+            groups: patterns::of_groups(&self.groups)?,
             replication_factor: self.replication_factor,
             is_tiered: self.tiered,
             skips_quotas: self.no_quotas,
             follows_truncation: self.follow_truncation,
             ..self.source.link(&self.name)?
         };
+        // One try: the creation explains any other error.
+        let is_new = cluster
+            .mirror(&Status::of(&self.name, &[]).request())
+            .await
+            .is_err();
         let status = only_link(change(cluster, &MirrorRequest::Create(Box::new(link))).await?)?;
-        Ok(Answer::new(json!({"links": [&status]}), status))
+        let json = json!({"links": [status.to_json()], "created": is_new});
+        Ok(Answer::new(json, Created { status, is_new }))
     }
 }

@@ -12,7 +12,6 @@ use mirror::{
 use types::LeanSort;
 
 use super::text::{self, capped};
-use crate::number::counted;
 use crate::{Style, listed};
 
 /// The most problems of one kind that are shown. For further problems, only the topics are named.
@@ -161,16 +160,15 @@ pub fn loss(status: &LinkStatus) -> Finding {
     let mut mirrors = Vec::from_iter(status.topics.iter().filter(|topic| topic.phase.is_read_only()));
     mirrors.retain(|topic| topic.lag_records > 0 || topic.is_partial);
     mirrors.lean_sort_by_key(|topic| std::cmp::Reverse(topic.lag_records));
+    let lags = mirrors
+        .iter()
+        .map(|topic| format!("topic {}: lag {}", topic.name, text::lag(topic.lag())));
+    let unseen = "all that the source has got since its last response";
     // The link's lag also covers the topics that the user may not describe.
-    let bound = if status.is_partial { "at least " } else { "" };
-    let lags = mirrors.iter().map(|topic| {
-        let lag = text::lag(topic.lag_records, topic.lag_seconds, topic.is_partial);
-        format!("topic {}: lag {lag}", topic.name)
-    });
-    let title = format!(
-        "the failover loses {bound}{}, and all that the source has got since its last response",
-        counted(status.lag_records as usize, "record")
-    );
+    let title = match text::records(status.lag()) {
+        Some(records) => format!("the failover loses {records}, and {unseen}"),
+        None => format!("the failover loses an unknown number of records: {unseen}"),
+    };
     let mut loss = Finding::new(Style::Bad, title, lags);
     loss.details.push(text::groups(&status.groups));
     loss.details.push(
@@ -440,5 +438,10 @@ mod tests {
             found.details[..2],
             ["topic b: lag 5 records and 0 s", "topic a: lag unknown"]
         );
+        let unknown = loss(&LinkStatus {
+            is_partial: true,
+            ..link(vec![lagging("a", 0, true)])
+        });
+        assert!(unknown.title.contains("an unknown number"), "{unknown:?}");
     }
 }

@@ -55,6 +55,7 @@ pub fn stopped(name: &str, kind: ProblemKind) -> TopicStatus {
         end: Offset(10),
         high_watermark: Offset(10),
         source_end: None,
+        is_partial: true,
         is_verified: false,
         lag_seconds: 0.0,
         problem: problem.clone(),

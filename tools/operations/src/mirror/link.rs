@@ -5,10 +5,10 @@ use mirror::{LinkChange, LinkStatus, MirrorRequest, ProblemKind};
 use serde_json::json;
 use types::ErrorCode;
 
-use super::Status;
-use super::ask::change;
+use super::ask::{change, only_link};
 use super::settings::reject_tls_without_file;
 use super::text::capped;
+use super::{Status, patterns};
 use crate::addresses::Addresses;
 use crate::number::counted;
 use crate::{Answer, Context, Error, OPERAND, Parsed, listed, request};
@@ -76,8 +76,8 @@ impl Alter {
                 source: self.source.as_deref().map(Addresses::to_string),
                 config_file: self.source_config.clone(),
                 bytes_per_second: self.throttle.as_deref().copied(),
-                topics: replacement(&self.topics),
-                excluded_topics: replacement(&self.excluded_topics),
+                topics: replacement(&self.topics)?,
+                excluded_topics: replacement(&self.excluded_topics)?,
                 skips_acls: (self.no_acls || self.acls).then_some(self.no_acls),
             },
         };
@@ -87,9 +87,11 @@ impl Alter {
 }
 
 /// No flag keeps the link's patterns, and an empty one removes them.
-fn replacement(typed: &[String]) -> Option<Vec<String>> {
-    let patterns = typed.iter().filter(|pattern| !pattern.is_empty());
-    (!typed.is_empty()).then(|| patterns.cloned().collect())
+fn replacement(typed: &[String]) -> Result<Option<Vec<String>>, Error> {
+    let lists = Vec::from_iter(typed.iter().filter(|list| !list.is_empty()).cloned());
+    (!typed.is_empty())
+        .then(|| patterns::of_topics(&lists))
+        .transpose()
 }
 
 impl Pause {
@@ -120,10 +122,20 @@ impl Resume {
             };
             change(context, &request).await?;
         }
-        let is_needless = self.truncate && topics.is_empty();
-        let warning =
-            is_needless.then(|| "no partition waits for a truncation, so nothing is truncated".to_owned());
+        let warning = match self.truncate {
+            true => topics
+                .is_empty()
+                .then(|| "no partition waits for a truncation, so nothing is truncated".to_owned()),
+            false => self.lasting_stops(context).await,
+        };
         Ok(Answer::new(json!({"resumed": self.link, "truncated": topics}), topics).warning(warning))
+    }
+
+    /// The topics that the end of a pause does not help. One try, because the link is resumed already.
+    async fn lasting_stops(&self, cluster: &Cluster) -> Option<String> {
+        let response = cluster.mirror(&Status::of(&self.link, &[]).request()).await;
+        let (topics, _) = truncations(&response.and_then(only_link).ok()?);
+        still_stopped(&self.link, &topics)
     }
 
     async fn confirm_truncation(&self, context: &Context<'_>) -> Result<Vec<String>, Error> {
@@ -144,6 +156,14 @@ impl Resume {
         }
         Ok(topics)
     }
+}
+
+/// The warning about topics that a resumed link does not copy.
+pub fn still_stopped(link: &str, topics: &[String]) -> Option<String> {
+    (!topics.is_empty()).then(|| {
+        let topics = listed("topic", topics);
+        format!("still stopped: {topics}; `ringlog mirror status {link}` says why")
+    })
 }
 
 /// The topics that wait for a truncation, and a line for each of their stopped partitions.
@@ -247,6 +267,7 @@ mod tests {
     /// Breaks in production: a change of the throttle makes a link copy all topics.
     #[test]
     fn only_a_flag_replaces_patterns() {
+        let replacement = |typed: &[String]| replacement(typed).unwrap();
         assert_eq!(replacement(&[]), None);
         assert_eq!(replacement(&[String::new()]), Some(Vec::new()));
         assert_eq!(replacement(&["a".to_owned()]), Some(vec!["a".to_owned()]));

@@ -6,6 +6,7 @@ pub mod findings;
 #[cfg(test)]
 mod fixtures;
 mod link;
+mod patterns;
 mod promotion;
 mod settings;
 mod status;
@@ -13,8 +14,8 @@ pub mod text;
 pub mod verify;
 
 pub use ask::ask;
-pub use create::{Check, Create};
-pub use link::{Alter, Delete, Pause, Resume};
+pub use create::{Check, Create, Created};
+pub use link::{Alter, Delete, Pause, Resume, still_stopped};
 pub use promotion::{
     CancelPromotion, Failover, Progress, Promote, RehearsePromotion, Transition, blocker, refusal,
 };

@@ -32,7 +32,8 @@ request! {
 }
 
 request! {
-    pub struct CancelPromotion: "mirror promote" -> () {
+    /// Returns the topics whose promotion it has cancelled.
+    pub struct CancelPromotion: "mirror promote" -> Vec<String> {
         link: String => OPERAND,
         topics: Vec<String> => "topic",
         cancel: Always => "cancel",
@@ -105,19 +106,31 @@ impl RehearsePromotion {
 }
 
 impl CancelPromotion {
-    async fn ask(&self, cluster: &Cluster) -> Result<Answer<()>, Error> {
+    async fn ask(&self, cluster: &Cluster) -> Result<Answer<Vec<String>>, Error> {
+        let request = Status::of(&self.link, &self.topics);
+        let before = request.only_link(cluster).await?;
         let (link, topics) = (self.link.clone(), self.topics.clone());
         change(cluster, &MirrorRequest::CancelPromotion { link, topics }).await?;
         // The promotion may have ended a moment earlier, and the user must not take such topics for mirrors.
-        let status = Status::of(&self.link, &self.topics).only_link(cluster).await?;
-        let writable = names(&status, |topic| !topic.phase.is_read_only());
+        let after = request.only_link(cluster).await?;
+        let (cancelled, late) = cancellations(&before, &after);
         let warning = format!(
-            "too late for {}: a completed promotion stays",
-            listed("topic", &writable)
+            "too late for {}: a completed promotion and a failover stay",
+            listed("topic", &late)
         );
-        let json = Transition::of(&status, &self.topics).to_json(State::Copying);
-        Ok(Answer::new(json, ()).warning((!writable.is_empty()).then_some(warning)))
+        let mut json = Transition::of(&after, &self.topics).to_json(State::Copying);
+        json["cancelled"] = json!(cancelled);
+        Ok(Answer::new(json, cancelled).warning((!late.is_empty()).then_some(warning)))
     }
+}
+
+/// The topics whose promotion was cancelled between two statuses, and those that no longer copy.
+fn cancellations(before: &LinkStatus, after: &LinkStatus) -> (Vec<String>, Vec<String>) {
+    let late = BTreeSet::from_iter(names(after, |topic| !topic.phase.copies()));
+    let cancelled = names(before, |topic| {
+        topic.phase == MirrorPhase::Promoting && !late.contains(&topic.name)
+    });
+    (cancelled, Vec::from_iter(late))
 }
 
 impl Failover {
@@ -197,7 +210,15 @@ impl Transition {
 
 /// Why a promotion of the topics in `status` cannot begin.
 pub fn refusal(status: &LinkStatus) -> Option<String> {
-    mirror::promotion::refusal(&status.link).or_else(|| blocker(status))
+    let failing = names(status, |topic| topic.phase == MirrorPhase::FailingOver);
+    let failover = (!failing.is_empty()).then(|| {
+        let topics = listed("topic", &failing);
+        format!(
+            "The failover of {topics} has not ended. Wait for that, or name the other topics with --topic."
+        )
+    });
+    let refusal = mirror::promotion::refusal(&status.link).or(failover);
+    refusal.or_else(|| blocker(status))
 }
 
 /// Why a promotion of the topics in `status` would never end without an operator.
@@ -283,6 +304,35 @@ mod tests {
         status.link.is_paused = true;
         assert!(refusal(&status).unwrap().contains("`ringlog mirror resume old`"));
         assert_eq!(blocker(&status), None);
+    }
+
+    /// Breaks in production: the brokers promote only some of the topics, and the command says that the promotion has begun.
+    #[test]
+    fn a_topic_in_a_failover_prevents_the_promotion_of_all() {
+        let failing = TopicStatus {
+            phase: MirrorPhase::FailingOver,
+            ..topic("b")
+        };
+        let refusal = refusal(&link(vec![topic("a"), failing])).unwrap();
+        assert!(refusal.starts_with("The failover of topic b "), "{refusal}");
+    }
+
+    /// Breaks in production: a user reads "cancelled", and restarts the source's producers beside a topic that has become writable.
+    #[test]
+    fn a_cancellation_names_what_it_has_changed() {
+        use MirrorPhase::{Copying, FailingOver, Promoting};
+        let status = |phases: [MirrorPhase; 4]| {
+            let topics = ["a", "b", "c", "d"].into_iter().zip(phases);
+            link(
+                topics
+                    .map(|(name, phase)| TopicStatus { phase, ..topic(name) })
+                    .collect(),
+            )
+        };
+        let before = status([Promoting, Promoting, Promoting, Copying]);
+        let (cancelled, late) = cancellations(&before, &status([Copying, PROMOTED, FailingOver, Copying]));
+        assert_eq!(cancelled, ["a"]);
+        assert_eq!(late, ["b", "c"]);
     }
 
     /// Breaks in production: the command waits forever for a diverged topic, or gives up while the source restarts.

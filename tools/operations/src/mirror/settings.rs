@@ -2,6 +2,7 @@
 
 use config::{MIRROR_CONFIG_DIR, MirrorLink};
 
+use super::patterns;
 use crate::addresses::Addresses;
 use crate::reassign::parse_rate;
 use crate::{Error, Parsed, request};
@@ -31,8 +32,8 @@ impl Source {
             name: name.to_owned(),
             source: self.addresses.value.to_string(),
             config_file,
-            topics: self.topics.clone(),
-            excluded_topics: self.excluded_topics.clone(),
+            topics: patterns::of_topics(&self.topics)?,
+            excluded_topics: patterns::of_topics(&self.excluded_topics)?,
             bytes_per_second: self.throttle.as_deref().copied().filter(|rate| *rate > 0),
             is_failback: self.failback,
             skips_acls: self.no_acls,

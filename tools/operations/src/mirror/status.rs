@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use client::{AskError, Cluster, link_statuses};
 use metadata::controller::MIRROR_VERSION_FEATURE;
 use mirror::{LinkStatus, MirrorRequest};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::ask::{ask, only_link};
 use crate::{Answer, Error, OPERAND, request};
@@ -54,7 +54,11 @@ impl Status {
 
     async fn ask(&self, cluster: &Cluster) -> Result<Answer<Vec<LinkStatus>>, Error> {
         let links = self.links(cluster).await?;
-        Ok(Answer::new(json!({"links": links}), links))
+        Ok(Answer::new(Status::json(&links), links))
+    }
+
+    pub fn json(links: &[LinkStatus]) -> Value {
+        json!({"links": Vec::from_iter(links.iter().map(LinkStatus::to_json))})
     }
 
     /// The result without its JSON.
@@ -67,7 +71,7 @@ impl Status {
         only_link(ask(cluster, &self.request()).await?)
     }
 
-    fn request(&self) -> MirrorRequest {
+    pub(super) fn request(&self) -> MirrorRequest {
         MirrorRequest::Status {
             link: self.link.clone(),
             topics: self.topics.clone(),

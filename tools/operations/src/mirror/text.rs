@@ -2,7 +2,7 @@
 
 use client::MirrorLag;
 use config::{MirrorLink, MirrorPhase, MirrorTopic};
-use mirror::{CheckReport, GroupsStatus, PartitionProgress, State, TopicStatus};
+use mirror::{CheckReport, GroupsStatus, Lag, State, TopicStatus};
 
 use crate::Style;
 use crate::number::{self, counted};
@@ -45,38 +45,32 @@ pub fn mark(mark: &MirrorTopic) -> String {
 }
 
 /// `copying, lag 1,200 records and 3 s`.
-pub fn link(lag: &MirrorLag) -> String {
-    match lag.state {
-        State::Promoted => state(lag.state).1.to_owned(),
-        other => format!(
-            "{}, lag {}",
-            state(other).1,
-            self::lag(lag.records, lag.seconds, lag.is_partial)
-        ),
+pub fn link(link: &MirrorLag) -> String {
+    match link.state {
+        State::Promoted => state(link.state).1.to_owned(),
+        other => format!("{}, lag {}", state(other).1, lag(link.lag)),
     }
 }
 
-pub fn lag(records: u64, seconds: f64, is_partial: bool) -> String {
-    let bound = if is_partial { "at least " } else { "" };
-    match records {
-        0 if is_partial => "unknown".to_owned(),
-        _ => format!(
-            "{bound}{} and {}",
-            counted(records as usize, "record"),
-            duration(seconds)
-        ),
+pub fn lag(lag: Lag) -> String {
+    match (records(lag), lag.known_seconds().map(duration)) {
+        (Some(records), Some(time)) => format!("{records} and {time}"),
+        (Some(records), None) => records,
+        (None, Some(time)) => format!("unknown for {time}"),
+        (None, None) => "unknown".to_owned(),
     }
 }
 
-/// `None` if it is unknown, or the topic is writable.
-pub fn topic_lag(topic: &TopicStatus) -> Option<u64> {
-    let is_unknown = topic.is_partial && topic.lag_records == 0;
-    (topic.phase.is_read_only() && !is_unknown).then_some(topic.lag_records)
+/// `at least 1,200 records`. `None`: unknown.
+pub(super) fn records(lag: Lag) -> Option<String> {
+    let bound = if lag.is_partial { "at least " } else { "" };
+    let count = lag.known_records()?;
+    Some(format!("{bound}{}", counted(count as usize, "record")))
 }
 
-pub fn partition_lag(partition: &PartitionProgress) -> Option<u64> {
-    let lag = partition.source_end?.0.saturating_sub(partition.end.0);
-    Some(u64::try_from(lag).unwrap_or(0))
+/// `None` if the topic is writable.
+pub fn topic_lag(topic: &TopicStatus) -> Option<Lag> {
+    topic.phase.is_read_only().then(|| topic.lag())
 }
 
 pub fn groups(groups: &GroupsStatus) -> String {
@@ -203,6 +197,14 @@ mod tests {
     /// Breaks in production: a link without a source seems to have no lag, and an operator fails over without knowing the loss.
     #[test]
     fn an_incomplete_lag_says_so() {
+        let lag = |records, seconds, is_partial| {
+            lag(Lag {
+                records,
+                seconds,
+                is_partial,
+            })
+        };
+        assert_eq!(lag(0, 15.0, true), "unknown for 15 s");
         assert_eq!(lag(0, 0.0, false), "0 records and 0 s");
         assert_eq!(lag(1, 0.26, false), "1 record and 0.3 s");
         assert_eq!(lag(1200, 330.0, true), "at least 1,200 records and 5.5 min");

@@ -10,7 +10,6 @@ use reactor::Instant;
 use types::{ErrorCode, LeanCollect};
 
 use super::check::until;
-use super::plan::source_config;
 
 /// A fact stays unknown if the source rejects its request, or does not answer before the deadline.
 pub(super) async fn find(source: &Cluster, image: &ClusterImage, deadline: Instant) -> UncopiedState {
@@ -29,7 +28,7 @@ pub(super) async fn find(source: &Cluster, image: &ClusterImage, deadline: Insta
         broker_configs: configs
             .and_then(Result::ok)
             .filter(|configs| !configs.is_empty())
-            .map(|configs| configs.into_iter().map(source_config).collect()),
+            .map(|configs| configs.into_iter().map(Into::into).collect()),
         scram_users: users.and_then(Result::ok).map(|users| {
             let names = users.into_iter().map(|(name, _)| name);
             let mut missing: Vec<String> = names

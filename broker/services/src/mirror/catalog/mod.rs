@@ -21,7 +21,7 @@ pub use access::{needs_upcoming_topics, protect_upcoming, sync_access, upcoming_
 pub use adoption::lift_fences;
 pub use check::check;
 pub use outcome::{AccessOutcome, TopicsOutcome};
-pub use plan::{TOPICS_PER_REQUEST, source_config};
+pub use plan::TOPICS_PER_REQUEST;
 pub use rehearsal::rehearse;
 pub use source_topics::{SourceTopics, list_source_topics};
 pub use topics::{ConfigRefresh, sync_topics};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use client::{AskError, Cluster, ConfigEntry, ConfigSource, Topic};
+use client::{AskError, Cluster, ConfigEntry, Topic};
 use config::{
     ConfigView, MIRROR, MirrorLink, MirrorPhase, MirrorTopic, Overrides, REMOTE_STORAGE_ENABLE,
     is_local_to_mirror, is_losing_lead,
@@ -251,7 +251,7 @@ impl<'a> Plan<'a> {
         let name = topic.name.as_str();
         let configs: Vec<SourceConfig> = match configs {
             Ok(configs) if configs.is_empty() => return self.outcome.fail_configs(name, no_configs()),
-            Ok(configs) => configs.into_iter().map(source_config).collect(),
+            Ok(configs) => configs.into_iter().map(SourceConfig::from).collect(),
             Err(error) => return self.outcome.fail_configs(name, unreadable(&error)),
         };
         let (image, local, none) = (self.image, self.local(name), Overrides::new());
@@ -362,15 +362,6 @@ pub(super) fn with_view<T>(node: &Node, image: &ClusterImage, read: impl FnOnce(
         this_broker.map_or(&none, |configs| &**configs),
     );
     read(view.among(broker_count(image, 0)))
-}
-
-pub fn source_config(entry: ConfigEntry) -> SourceConfig {
-    SourceConfig {
-        is_override: entry.source == ConfigSource::Topic,
-        is_set: entry.is_set(),
-        value: entry.value.filter(|_| !entry.is_sensitive),
-        name: entry.name,
-    }
 }
 
 fn is_tiered(config: &SourceConfig) -> bool {

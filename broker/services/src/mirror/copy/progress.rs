@@ -103,6 +103,7 @@ fn describe(
         end,
         high_watermark,
         source_end: None,
+        is_partial: true,
         is_verified: false,
         lag_seconds: 0.0,
         problem,
@@ -112,7 +113,8 @@ fn describe(
         entry.with(|copy| {
             progress.source_end = copy.source_end();
             progress.is_verified = copy.is_verified() && copy.end() == end;
-            progress.lag_seconds = copy.lag(now).as_secs_f64();
+            let lag = copy.full_lag(now);
+            (progress.lag_seconds, progress.is_partial) = (lag.seconds, lag.is_partial);
         });
     }
     if detail == Detail::Ends && has_open_transactions {

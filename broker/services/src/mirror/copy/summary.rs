@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use mirror::{Problem, ProblemKind};
+use mirror::{Lag, Problem, ProblemKind};
 use node::metrics::Snapshot;
 use reactor::Task;
 use shard::stalls::Work;
@@ -21,8 +21,7 @@ use super::log;
 pub(super) struct Summary {
     link: String,
     topic: Arc<str>,
-    lag_records: u64,
-    lag: Duration,
+    lag: Lag,
     copied_bytes: u64,
     stopped_count: u32,
 }
@@ -46,15 +45,15 @@ impl Summary {
         let labels = [("link", self.link.as_str()), ("topic", &*self.topic)];
         out.gauge(
             "mirror_lag_records",
-            "Offsets that the source has and the mirror lacks, in the partitions that this broker leads.",
+            "Offsets that the source has and the mirror lacks, in the partitions that this broker leads. NaN: unknown.",
             &labels,
-            self.lag_records as f64,
+            self.lag.known_records().map_or(f64::NAN, |records| records as f64),
         );
         out.peak(
             "mirror_lag_seconds",
             "The longest time since a partition of the mirror had everything that its source had.",
             &labels,
-            self.lag.as_secs_f64(),
+            self.lag.seconds,
         );
         out.counter(
             "mirror_copied_bytes",
@@ -126,20 +125,13 @@ impl ShardScan {
         let mut summary = Summary {
             link: link.settings.name.clone(),
             topic: topic.name.clone(),
-            lag_records: 0,
-            lag: Duration::ZERO,
+            lag: Lag::default(),
             copied_bytes: topic.copied_bytes.get(),
             stopped_count: 0,
         };
         for entry in topic.entries.values() {
             let is_stopped = entry.with(|copy| {
-                let missing = copy
-                    .source_end()
-                    .map_or(0, |end| end.0.saturating_sub(copy.end().0));
-                summary.lag_records = summary
-                    .lag_records
-                    .saturating_add(u64::try_from(missing).unwrap_or(0));
-                summary.lag = summary.lag.max(copy.lag(now));
+                summary.lag = summary.lag.and(copy.full_lag(now));
                 if copy.is_unheard(now) && copy.needs_last_timestamp() {
                     self.undated.push(entry.clone());
                 }

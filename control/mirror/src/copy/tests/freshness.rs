@@ -29,6 +29,23 @@ fn the_lag_is_the_time_since_the_mirror_had_everything() {
     assert_eq!(world.copy.lag(world.now), Duration::ZERO);
 }
 
+/// Breaks in production: a link without its source has a lag of 0 records, and an operator expects a failover to lose nothing.
+#[test]
+fn the_lag_in_records_is_known_only_while_the_source_answers() {
+    let mut world = copied(1);
+    assert_eq!(world.copy.full_lag(world.now).known_records(), Some(0));
+    assert_eq!(world.copy.full_lag(world.now + MINUTE).known_records(), None);
+    world.now += MINUTE;
+    world.copy.handle_silence(world.now);
+    assert_eq!(world.copy.full_lag(world.now).known_records(), Some(0));
+    world.copy.handle_failure(world.now, problems::disk_full());
+    assert_eq!(world.copy.full_lag(world.now).known_records(), None);
+    world.pause(MINUTE);
+    assert_eq!(world.copy.full_lag(world.now).known_records(), None);
+    world.run(2);
+    assert_eq!(world.copy.full_lag(world.now).known_records(), Some(0));
+}
+
 /// Breaks in production: the lag of a mirror that is always a second behind grows for ever.
 #[test]
 fn a_steady_backlog_has_a_steady_lag() {

@@ -62,6 +62,35 @@ fn omitted(carried: &MirrorConfigs) -> Vec<&str> {
     names
 }
 
+/// Breaks in production: `mirror verify` passes a mirror that deletes what its source keeps, or fails for a config that never follows.
+#[test]
+fn only_configs_that_follow_can_differ() {
+    let there = source(
+        &[("retention.ms", "-1"), ("segment.bytes", "104857600")],
+        &[
+            ("flush.messages", "1"),
+            ("min.insync.replicas", "3"),
+            ("preallocate", "true"),
+        ],
+    );
+    let stale = source(&[], &[("segment.jitter.ms", "5")]);
+    assert_eq!(
+        Vec::from_iter(differing_configs(&there, &stale)),
+        [
+            ["preallocate", "true", "false"],
+            ["retention.ms", "-1", "604800000"],
+            ["segment.jitter.ms", "0", "5"]
+        ]
+    );
+    let followed = rules("").carry("t", &there, NEW).followed;
+    let followed = Vec::from_iter(
+        followed
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str())),
+    );
+    assert_eq!(differing_configs(&there, &source(&[], &followed)).count(), 0);
+}
+
 /// Breaks in production: every mirror gets dozens of overrides, so the defaults of this cluster no longer apply to it.
 #[test]
 fn equal_values_and_tuning_make_no_override_but_for_retention() {

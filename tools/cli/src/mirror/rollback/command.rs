@@ -4,7 +4,7 @@ use clap::Args;
 use client::{Cluster, GroupType, TransactionWriter};
 use mirror::RollbackStep;
 use operations::listed;
-use operations::mirror::Status;
+use operations::mirror::{Status, still_stopped};
 use operations::number::counted;
 use serde_json::json;
 use types::ErrorCode;
@@ -48,6 +48,8 @@ impl Rollback {
     pub fn run(self) -> Result<(), CliError> {
         self.target.run(async |cluster| {
             let scope = Box::pin(Scope::find(&cluster, &self.link, &self.topics)).await?;
+            let promoted = scope.names();
+            let mirrors = Vec::from_iter(self.topics.iter().filter(|name| !promoted.contains(name)));
             if self.discard {
                 Box::pin(self.follow_again(&scope)).await
             } else if scope.topics.is_empty() {
@@ -55,23 +57,36 @@ impl Rollback {
                     "nothing to roll back: these topics of link {} are not promoted",
                     self.link
                 )))
+            } else if !mirrors.is_empty() {
+                Err(super::rejection(format!(
+                    "nothing was changed, because link {} has not promoted {}",
+                    self.link,
+                    listed("topic", &mirrors)
+                )))
             } else if self.cancel {
-                scope.step(RollbackStep::Cancel).await?;
-                output::emit(
-                    self.target.json,
-                    || json!({"link": self.link, "topics": scope.names()}),
-                    || {
-                        format!(
-                            "cancelled the rollback of {}: producers can write here",
-                            listed("topic", &scope.names())
-                        )
-                    },
-                );
-                Ok(())
+                self.cancel(&scope).await
             } else {
                 Box::pin(self.roll_back(&scope)).await
             }
         })
+    }
+
+    async fn cancel(&self, scope: &Scope<'_>) -> Result<(), CliError> {
+        scope.step(RollbackStep::Cancel).await?;
+        let cancelled = scope.topics.iter().filter(|topic| topic.mark.is_in_rollback);
+        let cancelled = Vec::from_iter(cancelled.map(|topic| &topic.name));
+        output::emit(
+            self.target.json,
+            || json!({"link": self.link, "topics": scope.names(), "cancelled": cancelled}),
+            || match cancelled.is_empty() {
+                true => format!("link {} had no rollback to cancel", self.link),
+                false => format!(
+                    "cancelled the rollback of {}: producers can write here",
+                    listed("topic", &cancelled)
+                ),
+            },
+        );
+        Ok(())
     }
 
     async fn roll_back(&self, scope: &Scope<'_>) -> Result<(), CliError> {
@@ -165,11 +180,8 @@ impl Rollback {
             topics.into_iter().map(|topic| topic.name).collect(),
         )
         .await;
-        if !stopped.is_empty() {
-            let (topics, link) = (listed("topic", &stopped), &self.link);
-            return Err(CliError::Unfinished(format!(
-                "still stopped: {topics}; `ringlog mirror status {link}` says why"
-            )));
+        if let Some(text) = still_stopped(&self.link, &stopped) {
+            return Err(CliError::Unfinished(text));
         }
         if scope.link.is_paused {
             output::warn("the link is paused; continue it with `ringlog mirror resume`");

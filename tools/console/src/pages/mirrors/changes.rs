@@ -1,14 +1,16 @@
 //! Changes of a link: the dialogs, and what their forms do. The brokers complete a promotion or a failover without the browser.
 
+use std::fmt::Display;
+
 use config::MirrorLink;
 use maud::{Html, html};
-use operations::Always;
 use operations::mirror::{CancelPromotion, Delete, Failover, Pause, Promote, Resume};
+use operations::{Always, Answer, listed};
 
 use crate::failure::Failure;
 use crate::html::form::Action;
 use crate::link::Link;
-use crate::reply::Outcome;
+use crate::reply::{Outcome, Reply};
 use crate::visit::Visit;
 
 /// The address of a page or a change for some topics of a link, or without topics for all.
@@ -55,7 +57,8 @@ pub async fn resume(visit: &Visit) -> Outcome {
         truncate: false,
         topics: Vec::new(),
     };
-    visit.change(command, to, "Resumed the link.").await
+    let answer = visit.run(&command).await?;
+    Ok(done(to, "Resumed the link.".to_owned(), command, answer))
 }
 
 pub async fn promote(visit: &Visit) -> Outcome {
@@ -92,13 +95,12 @@ pub async fn cancel(visit: &Visit) -> Outcome {
         topics,
         cancel: Always,
     };
-    visit
-        .change(
-            command,
-            to,
-            "Cancelled the promotion of the topics that are not writable yet.",
-        )
-        .await
+    let answer = visit.run(&command).await?;
+    let text = match answer.value.is_empty() {
+        true => "The link had no promotion to cancel.".to_owned(),
+        false => format!("Cancelled the promotion of {}.", listed("topic", &answer.value)),
+    };
+    Ok(done(to, text, command, answer))
 }
 
 pub async fn failover(visit: &Visit) -> Outcome {
@@ -132,4 +134,12 @@ pub async fn delete(visit: &Visit) -> Outcome {
     let (link, _) = selection(visit)?;
     let text = format!("Deleted the link {link}.");
     visit.change(Delete { link }, Link::to("mirrors"), text).await
+}
+
+/// The warnings name the topics for which the change has had no effect.
+fn done<T>(to: Link, mut text: String, command: impl Display, answer: Answer<T>) -> Reply {
+    for warning in &answer.warnings {
+        text += &format!(" Warning: {warning}.");
+    }
+    Reply::done(to, text, command, answer.json)
 }

@@ -41,7 +41,7 @@ struct Checked {
 }
 
 pub fn dialog(visit: &Visit) -> Html {
-    let patterns = "Regular expressions for whole names, separated by blanks.";
+    let patterns = "Regular expressions for whole names, separated by commas or blanks.";
     let fields = html! {
         (form::field("Source", form::required("source", "", "kafka:9092"),
             "Brokers of the other cluster, as this cluster's brokers reach them."))
@@ -60,13 +60,7 @@ pub fn dialog(visit: &Visit) -> Html {
 
 fn command(fields: &Fields) -> Result<Check, Failure> {
     let given = |field| fields.get(field).map(str::trim).filter(|value| !value.is_empty());
-    let patterns = |field| {
-        given(field)
-            .unwrap_or_default()
-            .split_whitespace()
-            .map(str::to_owned)
-            .collect()
-    };
+    let patterns = |field| Vec::from_iter(given(field).map(str::to_owned));
     let config_file =
         given("config").map(|name| argument("--source-config <FILE_NAME>", name, parse_config_name));
     let throttle = given("throttle").map(|rate| parsed("--throttle <RATE>", rate, parse_throttle));
@@ -157,14 +151,13 @@ pub async fn create(visit: &Visit) -> Outcome {
         name: name.to_owned(),
         ..command(&visit.query)?.creation()
     };
-    let json = run_beside(visit, &command).await?.json;
+    let answer = run_beside(visit, &command).await?;
     visit.memory.of::<Last>().0.take();
-    Ok(Reply::done(
-        Link::mirror(name),
-        format!("Created the link {name}."),
-        &command,
-        json,
-    ))
+    let text = match answer.value.is_new {
+        true => format!("Created the link {name}."),
+        false => format!("The link {name} exists already with these settings."),
+    };
+    Ok(Reply::done(Link::mirror(name), text, &command, answer.json))
 }
 
 /// The broker waits for the source, and the session's other pages must not wait behind it.

@@ -38,8 +38,7 @@ fn facts(status: &LinkStatus) -> Html {
     let mut facts = vec![("Source", html::name(&status.link.source))];
     facts.push(("Its cluster id", html::name(&status.link.source_cluster_id)));
     if status.state != State::Promoted {
-        let lag = text::lag(status.lag_records, status.lag_seconds, status.is_partial);
-        facts.push(("Lag", html::name(&lag)));
+        facts.push(("Lag", html::name(&text::lag(status.lag()))));
     }
     facts.push(("Groups", html::name(&text::groups(&status.groups))));
     facts.push(("Settings", html::listed(text::settings(&status.link))));

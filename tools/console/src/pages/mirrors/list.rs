@@ -1,7 +1,7 @@
 //! The list of links.
 
 use maud::{Html, html};
-use mirror::{LinkStatus, State};
+use mirror::{Lag, LinkStatus, State};
 use operations::mirror::{Status, findings};
 use operations::{Style, number};
 use serde_json::Value;
@@ -34,7 +34,7 @@ fn table(visit: &Visit, links: &[LinkStatus]) -> Html {
             "A check shows what it would copy." }
         (html::command_line("ringlog mirror check --source kafka:9092"))
     };
-    List::new("links", links)
+    let list = List::new("links", links)
         .text(
             "Link",
             |row| &row.link.name,
@@ -47,17 +47,8 @@ fn table(visit: &Visit, links: &[LinkStatus]) -> Html {
             |row| &row.link.source,
             |row| html::name(&row.link.source),
         )
-        .number("Topics", |row| Some(row.topics.len() as u64), number::grouped)
-        .number_as("Lag", lag, |row| match lag(row) {
-            Some(records) => html! { @if row.is_partial { "at least " } (number::grouped(records)) },
-            None => html::none(),
-        })
-        .number(
-            "Time behind",
-            |row| lag(row).map(|_| parts::ms(row.lag_seconds)),
-            html::age,
-        )
-        .render(visit, html::empty("No links yet", advice))
+        .number("Topics", |row| Some(row.topics.len() as u64), number::grouped);
+    parts::with_lag(list, lag).render(visit, html::empty("No links yet", advice))
 }
 
 fn state(status: &LinkStatus) -> Html {
@@ -69,7 +60,6 @@ fn state(status: &LinkStatus) -> Html {
     }
 }
 
-fn lag(status: &LinkStatus) -> Option<u64> {
-    let is_unknown = status.is_partial && status.lag_records == 0;
-    (status.state != State::Promoted && !is_unknown).then_some(status.lag_records)
+fn lag(status: &LinkStatus) -> Option<Lag> {
+    (status.state != State::Promoted).then(|| status.lag())
 }

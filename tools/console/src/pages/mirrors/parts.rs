@@ -1,7 +1,7 @@
 //! Pieces that the pages of mirrors share.
 
 use maud::{Html, html};
-use mirror::{State, TopicStatus};
+use mirror::{Lag, State, TopicStatus};
 use operations::mirror::findings::Finding;
 use operations::mirror::text;
 use operations::{Style, number};
@@ -32,7 +32,7 @@ pub fn findings(findings: &[Finding]) -> Html {
 
 /// The caller may add a column with buttons.
 pub fn topics<'a>(topics: impl IntoIterator<Item = &'a TopicStatus>) -> List<'a, TopicStatus> {
-    List::new("topics", topics)
+    let list = List::new("topics", topics)
         .text(
             "Topic",
             |topic| &topic.name,
@@ -53,18 +53,22 @@ pub fn topics<'a>(topics: impl IntoIterator<Item = &'a TopicStatus>) -> List<'a,
             "Stopped",
             |topic| Some(topic.stopped_count.into()),
             number::grouped,
-        )
-        .number("Lag", text::topic_lag, number::grouped)
-        .number(
-            "Time behind",
-            |topic| text::topic_lag(topic).map(|_| ms(topic.lag_seconds)),
-            html::age,
-        )
-        .sorted_by("Topic")
+        );
+    with_lag(list, text::topic_lag).sorted_by("Topic")
 }
 
-pub fn ms(seconds: f64) -> u64 {
-    (seconds * 1000.0) as u64
+/// Adds the columns of the lag. A row that takes writes has none.
+pub fn with_lag<'a, T>(list: List<'a, T>, lag: fn(&T) -> Option<Lag>) -> List<'a, T> {
+    let records = move |row: &T| match lag(row).map(|lag| (lag.known_records(), lag.is_partial)) {
+        None => html::none(),
+        Some((None, _)) => html! { "unknown" },
+        Some((Some(records), is_partial)) => {
+            html! { @if is_partial { "at least " } (number::grouped(records)) }
+        }
+    };
+    let ms = move |row: &T| Some((lag(row)?.known_seconds()? * 1000.0) as u64);
+    list.number_as("Lag", move |row| lag(row)?.known_records(), records)
+        .number("Time behind", ms, html::age)
 }
 
 fn tone(style: Style) -> Tone {

@@ -20,7 +20,7 @@ pub struct Comparison {
     pub link: String,
     /// Empty: all topics.
     pub topics: Vec<String>,
-    /// How long the link may take to copy a change of topics, log starts, group offsets or ACLs.
+    /// How long the link may take to copy a change of topics, configs, log starts, group offsets or ACLs.
     pub wait: Duration,
     pub skips_records: bool,
     pub skips_groups: bool,
@@ -44,13 +44,13 @@ impl Comparison {
         progress: &dyn Fn(String),
     ) -> Result<Report, Error> {
         let (clusters, selection) = ([source, mirror], link.selection().map_err(Error::Mirror)?);
-        let look = async || {
+        let look = async |config_topics: Option<BTreeSet<String>>| {
             retry(mirror.timeout(), async || {
-                State::read(self, clusters, &selection).await
+                State::read(self, clusters, &selection, config_topics.as_ref()).await
             })
             .await
         };
-        let mut state = look().await?;
+        let mut state = look(None).await?;
         let is_known = |name: &String| {
             state.phases.contains_key(name)
                 || state.values.contains_key(&Subject::PartitionCount(name.clone()))
@@ -73,11 +73,12 @@ impl Comparison {
                 counted(unsettled.count(), "change")
             ));
             reactor::sleep(LOOK_INTERVAL).await;
-            state = look().await?;
+            state = look(Some(unsettled.topics_with_configs())).await?;
             unsettled.handle_look(&state.values);
         }
         report.partition_count = state.partitions.len();
         report.not_compared.append(&mut state.not_compared);
+        report.not_compared.extend(self.left_out(&state));
         if !self.skips_records {
             compare_records(clusters, &state, &mut report, progress).await?;
         }
@@ -90,6 +91,22 @@ impl Comparison {
 
     pub(super) fn has_topic(&self, name: &String) -> bool {
         self.topics.is_empty() || self.topics.contains(name)
+    }
+
+    fn left_out(&self, state: &State) -> impl Iterator<Item = String> {
+        let has_promoted = state.phases.values().any(|phase| !phase.copies());
+        let parts = [
+            (self.skips_records, "Records, because of --no-records."),
+            (self.skips_groups, "Group offsets, because of --no-groups."),
+            (self.skips_acls, "ACLs, because of --no-acls."),
+            (has_promoted, "The configs of topics that no longer copy."),
+            (
+                true,
+                "Quotas, and configs that do not follow the source, such as min.insync.replicas.",
+            ),
+        ];
+        let parts = parts.into_iter().filter(|(is_left_out, _)| *is_left_out);
+        parts.map(|(_, text)| text.to_owned())
     }
 
     /// The records that such a topic lacks are no lag, because they will never arrive.

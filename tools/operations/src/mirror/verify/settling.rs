@@ -3,7 +3,7 @@
 //! Under load, the two clusters may never show the same value at once. So a value of the mirror is accepted when it lies between the
 //! lowest and the highest that the source has shown since the first snapshot. Subjects that appear later are not compared.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Difference, MIRROR, SOURCE};
 
@@ -20,6 +20,12 @@ pub enum Subject {
     },
     /// An ACL, whose value is 1 if the cluster has it.
     Acl(String),
+    /// A config that differs. Only the source has this subject, and only while both values stay.
+    Config {
+        topic: String,
+        name: String,
+        values: [String; 2],
+    },
 }
 
 /// The values of both clusters. `None`: the cluster lacks the subject.
@@ -65,6 +71,15 @@ impl Unsettled {
         self.0.len()
     }
 
+    /// The topics whose configs the next snapshot needs.
+    pub fn topics_with_configs(&self) -> BTreeSet<String> {
+        let topics = self.0.iter().filter_map(|one| match &one.subject {
+            Subject::Config { topic, .. } => Some(topic.clone()),
+            _ => None,
+        });
+        BTreeSet::from_iter(topics)
+    }
+
     pub fn differences(&self) -> impl Iterator<Item = Difference> {
         self.0.iter().map(Watched::difference)
     }
@@ -108,6 +123,15 @@ impl Watched {
                     &values(&format!("the offset of group {group}")),
                 )
             },
+            Subject::Config {
+                topic,
+                name,
+                values: [source, mirror],
+            } => Difference::of_topic(
+                "config",
+                topic,
+                &format!("{name} is {source:?} on the source, and {mirror:?} here"),
+            ),
             Subject::Acl(acl) => {
                 let place = self.last[SOURCE].map_or("here", |_| "on the source");
                 Difference::new("acl", format!("{acl} exists only {place}"))

@@ -1,4 +1,4 @@
-//! One snapshot of the topics, log bounds, group offsets and ACLs of both clusters.
+//! One snapshot of the topics, configs, log bounds, group offsets and ACLs of both clusters.
 //!
 //! The mirror is always asked first. Otherwise it could seem to be ahead of its source.
 
@@ -9,6 +9,7 @@ use config::{MirrorPhase, MirrorSelection};
 use metadata::acl::AclBinding;
 use mirror::LinkStatus;
 use mirror::access::{Acl, AclScope, AclVerdict};
+use mirror::topics::{SourceConfig, differing_configs};
 use types::{AclOperation, ErrorCode, PatternType, PermissionType, ResourceType};
 
 use super::settling::{Subject, Values};
@@ -36,13 +37,17 @@ pub struct Bounds {
     pub end: i64,
 }
 
+/// A topic has about 2 kB of configs.
+const CONFIG_TOPICS_PER_REQUEST: usize = 200;
+
 impl State {
-    /// One try.
+    /// One try. It reads the configs of `config_topics`, or of all topics.
     #[reactor::boxed(?Send)]
     pub async fn read(
         comparison: &Comparison,
         clusters: [&Cluster; 2],
         selection: &MirrorSelection,
+        config_topics: Option<&BTreeSet<String>>,
     ) -> Result<State, AskError> {
         let mut state = State {
             status: Status::of(&comparison.link, &[])
@@ -66,6 +71,7 @@ impl State {
                 state.add_partition(partition, source, *mirror);
             }
         }
+        state.add_configs(clusters, config_topics).await?;
         if !comparison.skips_groups {
             state.add_groups(clusters, selection).await?;
         }
@@ -134,6 +140,33 @@ impl State {
             }
         }
         self.partitions.insert((topic, index), [source, mirror]);
+    }
+
+    /// After a promotion, each cluster may change its configs.
+    async fn add_configs(
+        &mut self,
+        clusters: [&Cluster; 2],
+        only: Option<&BTreeSet<String>>,
+    ) -> Result<(), AskError> {
+        let topics = self.phases.iter();
+        let topics =
+            topics.filter(|(name, phase)| phase.copies() && only.is_none_or(|only| only.contains(*name)));
+        let names = Vec::from_iter(topics.map(|(name, _)| name.as_str()));
+        for names in names.chunks(CONFIG_TOPICS_PER_REQUEST) {
+            let here = configs(clusters[MIRROR], names).await?;
+            let there = configs(clusters[SOURCE], names).await?;
+            for (topic, (source, mirror)) in names.iter().zip(there.iter().zip(&here)) {
+                for [name, source, mirror] in differing_configs(source, mirror) {
+                    let subject = Subject::Config {
+                        topic: (*topic).to_owned(),
+                        name: name.to_owned(),
+                        values: [source, mirror].map(str::to_owned),
+                    };
+                    self.values.insert(subject, [Some(1), None]);
+                }
+            }
+        }
+        Ok(())
     }
 
     async fn add_groups(
@@ -215,6 +248,20 @@ impl State {
         }
         Ok(())
     }
+}
+
+/// In the order of `names`.
+#[reactor::boxed(?Send)]
+async fn configs(cluster: &Cluster, names: &[&str]) -> Result<Vec<Vec<SourceConfig>>, AskError> {
+    let mut found = cluster.topic_configs(names, None).await?;
+    let of_topic = |name: &&str| {
+        let configs = found.remove(*name).ok_or_else(|| AskError::Incomplete {
+            what: "DescribeConfigs",
+            lacks: format!("topic {name}"),
+        })??;
+        Ok(configs.into_iter().map(SourceConfig::from).collect())
+    };
+    names.iter().map(of_topic).collect()
 }
 
 async fn bounds(cluster: &Cluster, topics: &[Topic]) -> Result<BTreeMap<(String, i32), Bounds>, AskError> {
