@@ -30,6 +30,9 @@ def dynamic(scene):
     admin.create("crowded", ["2"] * 12)
     plan = admin.json("reassign --sample 0 --topic crowded")["moves"]
     assert plan and not any(1 in move["to"] for move in plan), plan
+    mixed = admin.plan({("crowded", 0): [3], ("crowded", 1): [1]})
+    assert "crowded-1 cannot move to broker 1" in admin.refused("reassign --execute --from", mixed)
+    same(admin.replicas_on(3, "crowded"), [])
     node.restart()
     admin.create("elsewhere", 6, factor=2)
     same([admin.replicas_on(1, "elsewhere"), len(admin.replicas_on(1, "orders")), admin.cordoned()], [[], 6, {first, second}])

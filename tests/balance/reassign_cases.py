@@ -1,6 +1,6 @@
 """Reassignments of operators: they end, leave no throttle behind, and win against the balancer."""
 
-from admins import DEAD, MODE, RATE, added
+from admins import DEAD, MODE, RATE, added, await_line
 from filling import fill
 from scenes import FAST, LARGE, SLOW
 from waiting import SECONDS, eventually, same
@@ -28,15 +28,20 @@ def throttled(scene):
 
 
 def two_throttled(scene):
-    """a throttled reassignment that ends leaves the throttle of one that still runs"""
+    """a throttled reassignment that ends leaves the throttle of one that still runs; a cancelled one is not reported as done"""
     admin = scene.cluster(4)
     fill(admin, "orders", ["1:2"], LARGE)
     admin.create("empty", ["4"])
-    admin.text(f"reassign --execute --no-wait --throttle {SLOW} --from", admin.plan({("orders", 0): [1, 3]}))
-    admin.text(f"reassign --execute --throttle {SLOW} --from", admin.plan({("empty", 0): [2]}))
-    rates, topics = admin.throttles()
-    same([rates.get(1), "orders" in topics], [SLOW, True])
-    admin.text("reassign --cancel")
+    slow = admin.plan({("orders", 0): [1, 3]})
+    with admin.started(f"reassign --execute --throttle {SLOW} --from {slow}") as (waiting, said):
+        await_line(said, "0 of 1 partitions done")
+        admin.text(f"reassign --execute --throttle {SLOW} --from", admin.plan({("empty", 0): [2]}))
+        rates, topics = admin.throttles()
+        same([rates.get(1), "orders" in topics], [SLOW, True])
+        same(admin.json("reassign --cancel")["results"], [{"topic": "orders", "partition": 0, "state": "cancelled", "error": None}])
+        assert waiting.wait(SECONDS) == 1 and any("no move brings it to [1, 3]" in line for line in said()), said()
+    code, out, _ = admin.run("reassign --verify --from", admin.plan({("orders", 0): [1, 3]}))
+    assert code == 1 and "elsewhere" in out and "complete" not in out, (code, out)
     admin.await_nothing_left()
 
 

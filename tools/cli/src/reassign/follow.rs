@@ -4,17 +4,19 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use balancer::Move;
+use balancer::assignment::Assignment;
 use client::{AskError, Cluster};
 use operations::reassign::ongoing::Key;
-use operations::reassign::{Running, observe};
+use operations::reassign::{MoveState, Placement, Running, observe};
 use types::LeanCollect;
 
 use crate::output::{self, Progress, number};
 
 const EVERY: Duration = Duration::from_secs(1);
 
-/// Waits until all moves are done, and prints the progress to standard error. It does not wait if the balancer moves a partition again.
-pub async fn until_done(cluster: &Cluster, moves: &[Move]) -> Result<(), AskError> {
+/// Waits until all moves have ended, and prints the progress to standard error. It does not wait if the balancer moves a partition again.
+pub async fn until_ended(cluster: &Cluster, moves: &[Move]) -> Result<Vec<Placement>, AskError> {
+    let plan = Vec::from_iter(moves.iter().map(Assignment::from));
     let keys: Vec<Key> = moves
         .iter()
         .map(|moved| (moved.topic.clone(), moved.index))
@@ -25,7 +27,10 @@ pub async fn until_done(cluster: &Cluster, moves: &[Move]) -> Result<(), AskErro
     loop {
         let left = Running::ask(cluster, Some(&keys)).await?.of_operators;
         if left.is_empty() {
-            return Ok(());
+            let (placements, _) = Placement::ask(cluster, &plan).await?;
+            if placements.iter().all(|found| found.state != MoveState::Moving) {
+                return Ok(placements);
+            }
         }
         let copied = copied(cluster, moves, bytes_total).await;
         let text = format!(

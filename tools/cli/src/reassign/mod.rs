@@ -9,10 +9,11 @@ use std::path::PathBuf;
 
 use balancer::Move;
 use clap::Args;
+use client::{AskError, Cluster};
 use operations::Parsed;
 use operations::reassign::{
-    Cancel, Failures, Proposal, Propose, Status, TOLERANCE_DEFAULT, Verify, begin, elect_preferred_leaders,
-    executed, parse_rate, throttle,
+    Cancel, Failures, Placement, Proposal, Propose, Status, TOLERANCE_DEFAULT, Verify, begin,
+    elect_preferred_leaders, executed, parse_rate, throttle,
 };
 
 use crate::request::{request, unless};
@@ -52,7 +53,7 @@ pub struct Reassign {
     /// Show the load of each broker, the progress of all moves, the throttles, and the balancer. Changes nothing.
     #[arg(long, conflicts_with_all = ["execute", "verify", "cancel", "drain", "topic", "from", "write"])]
     status: bool,
-    /// Show the progress of all moves, or of those in --from. Removes throttles once all moves are done. The balancer's moves do not count.
+    /// Show the progress of all moves, or of those in --from. Removes throttles once no move runs. The balancer's moves do not count.
     #[arg(long, conflicts_with_all = ["execute", "cancel", "drain", "topic", "write"])]
     verify: bool,
     /// Cancel all current moves, or those in --from, and remove their throttles. The balancer plans its own moves again.
@@ -81,15 +82,18 @@ impl Reassign {
             return self.target.show(&Status {}, show::status);
         }
         if self.verify {
-            return self.target.show(&Verify { from }, show::verified);
+            let verified = self
+                .target
+                .print(self.target.ask(&Verify { from })?, show::verified);
+            return check(verified.missed_count, verified.table.len());
         }
         if self.cancel {
             let answer = self.target.ask(&Cancel { from })?;
             print_failures(&answer.value);
-            check_failures(&answer.value)?;
-            self.target
-                .print(answer, |failures| format!("{} moves cancelled", failures.total));
-            return Ok(());
+            let failures = self.target.print(answer, |failures| {
+                format!("{} moves cancelled", failures.total - failures.errors.len())
+            });
+            return check(failures.errors.len(), failures.total);
         }
         let answer = self.target.ask(&Propose {
             from,
@@ -126,45 +130,61 @@ impl Reassign {
     }
 
     fn execute(&self, moves: &[Move]) -> Result<(), CliError> {
-        let failed = self.target.run(async |cluster| {
-            let (begun, failures) = begin(&cluster, moves, self.throttle.as_deref().copied()).await?;
-            print_failures(&failures);
-            if self.no_wait && begun.leaves_throttle {
-                output::warn(
-                    "this cluster keeps the throttle until `ringlog reassign --verify` finds all moves done",
-                );
-            }
-            if !self.no_wait {
-                follow::until_done(&cluster, &begun.moves).await?;
-                if self.throttle.is_some() {
-                    throttle::clear_if_idle(&cluster).await?;
+        let answer = self.target.run(async |cluster| {
+            let (begun, refused) = begin(&cluster, moves, self.throttle.as_deref().copied()).await?;
+            print_failures(&refused);
+            if self.no_wait {
+                if begun.leaves_throttle {
+                    output::warn(
+                        "this cluster keeps the throttle until `ringlog reassign --verify` finds all moves done",
+                    );
                 }
-                elect_preferred_leaders(&cluster, &begun.moves).await?;
+                return Ok(executed(&begun.moves, None, &refused));
             }
-            Ok(failures)
+            let ended = self.finish(&cluster, &begun.moves).await;
+            let ended = ended.map_err(|cause| CliError::Explained {
+                text: format!(
+                    "{cause}; the moves of {} partitions have begun, and `ringlog reassign --verify` shows whether they have ended",
+                    begun.moves.len()
+                ),
+                cause: Box::new(cause.into()),
+            })?;
+            ended.iter().filter_map(Placement::failure).for_each(|line| output::note(&line));
+            Ok(executed(&begun.moves, Some(&ended), &refused))
         })?;
-        check_failures(&failed)?;
         let word = if self.no_wait { "begun" } else { "done" };
-        self.target.print(executed(moves, word), |count| {
-            format!("{count} partitions: {word}")
-        });
-        Ok(())
+        let count = self
+            .target
+            .print(answer, |count| format!("{count} partitions: {word}"));
+        check(moves.len() - count, moves.len())
+    }
+
+    async fn finish(&self, cluster: &Cluster, moves: &[Move]) -> Result<Vec<Placement>, AskError> {
+        let ended = follow::until_ended(cluster, moves).await?;
+        if self.throttle.is_some() {
+            throttle::clear_if_idle(cluster).await?;
+        }
+        let done = moves
+            .iter()
+            .zip(&ended)
+            .filter(|(_, found)| found.failure().is_none());
+        elect_preferred_leaders(cluster, &Vec::from_iter(done.map(|(moved, _)| moved.clone()))).await?;
+        Ok(ended)
     }
 }
 
 fn print_failures(failures: &Failures) {
-    failures
-        .errors
-        .iter()
-        .for_each(|error| output::note(&error.to_string()));
+    for (_, error) in &failures.errors {
+        output::note(&error.to_string());
+    }
 }
 
-fn check_failures(failures: &Failures) -> Result<(), CliError> {
-    match failures.errors.len() {
+fn check(failed: usize, total: usize) -> Result<(), CliError> {
+    match failed {
         0 => Ok(()),
         failed => Err(CliError::Some {
             failed,
-            total: failures.total,
+            total,
             what: "partitions",
         }),
     }

@@ -22,6 +22,22 @@ pub fn dead_replica(layout: &Layout, moves: &[Move]) -> Option<String> {
     })
 }
 
+/// The first move that the controller would refuse while it starts the others, because it adds a cordoned broker.
+pub fn cordoned_target(layout: &Layout, moves: &[Move]) -> Option<String> {
+    let is_cordoned = |id: &i32| {
+        layout
+            .broker(*id)
+            .is_some_and(|broker| broker.availability == Availability::Cordoned)
+    };
+    moves.iter().find_map(|moved| {
+        let broker = moved.added().find(is_cordoned)?;
+        Some(format!(
+            "{}-{} cannot move to broker {broker}, which is cordoned or decommissioned, so no move was started",
+            moved.topic, moved.index
+        ))
+    })
+}
+
 /// The first drained broker that the balancer would see as empty, and so as the best place for its next moves.
 pub fn refill(layout: &Layout, drained: &[i32], mode: BalanceMode) -> Option<String> {
     let is_open = |id: &&i32| {
@@ -89,6 +105,23 @@ mod tests {
         assert!(doubt(&[1, 2, 9]).unwrap().ends_with("--drain 9"));
         assert!(doubt(&[1, 8]).unwrap().ends_with("--drain 8"));
         assert_eq!(doubt(&[1, 2]).or(doubt(&[9, 8, 1])), None);
+    }
+
+    /// Breaks in production: a plan fails after half of its moves have started.
+    #[test]
+    fn a_move_to_a_cordoned_broker_is_named() {
+        let cordoned = Broker {
+            id: 3,
+            availability: Availability::Cordoned,
+            ..Broker::default()
+        };
+        let layout = Layout {
+            brokers: vec![cordoned],
+            partitions: Vec::new(),
+        };
+        assert_eq!(cordoned_target(&layout, &[moved(&[1, 3], &[2, 3], 0)]), None);
+        let moves = [moved(&[1], &[2], 0), moved(&[1], &[3], 0)];
+        assert!(cordoned_target(&layout, &moves).unwrap().contains("broker 3"));
     }
 
     /// Breaks in production: an operator stops a drained broker that the balancer has filled again.

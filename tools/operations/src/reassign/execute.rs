@@ -6,12 +6,12 @@ use balancer::Move;
 use balancer::assignment::Assignment;
 use client::{AskError, Cluster};
 use config::Unit;
-use serde_json::json;
+use serde_json::{Value, json};
 use types::LeanCollect;
 
 use super::ongoing::{self, Key, Outcomes};
 use super::propose::of_assignments;
-use super::{Running, throttle};
+use super::{Placement, Running, throttle};
 use crate::{Always, Answer, Error, Parsed, number, request, units};
 
 request! {
@@ -40,25 +40,32 @@ pub struct Begun {
 
 /// The partitions that the controller has refused, out of `total`.
 pub struct Failures {
-    pub errors: Vec<AskError>,
+    pub errors: Vec<(Key, AskError)>,
     pub total: usize,
 }
 
 impl Failures {
     fn of(outcomes: Outcomes) -> Failures {
         let total = outcomes.len();
-        let errors = outcomes.into_iter().filter_map(|(_, result)| result.err());
+        let errors = outcomes
+            .into_iter()
+            .filter_map(|(key, result)| Some((key, result.err()?)));
         Failures {
             errors: errors.collect(),
             total,
         }
     }
 
+    fn results(&self) -> impl Iterator<Item = Value> {
+        let errors = self.errors.iter();
+        errors.map(|(key, error)| result(key, "refused", Some(error.to_string())))
+    }
+
     /// The number of partitions if none has failed, or else an error with the first cause.
     pub fn explained(self) -> Result<usize, Error> {
         let (failed, total) = (self.errors.len(), self.total);
         match self.errors.into_iter().next() {
-            Some(first) => Err(Error::Partitions {
+            Some((_, first)) => Err(Error::Partitions {
                 failed,
                 total,
                 first: Box::new(first),
@@ -72,14 +79,41 @@ impl Start {
     async fn ask(&self, cluster: &Cluster) -> Result<Answer<Begun>, Error> {
         let (_, plan) = of_assignments(cluster, &self.from).await?;
         let (begun, failures) = begin(cluster, &plan.moves, self.throttle.as_deref().copied()).await?;
+        let json = executed(&begun.moves, None, &failures).json;
         failures.explained()?;
-        Ok(Answer::new(executed(&plan.moves, "begun").json, begun))
+        Ok(Answer::new(json, begun))
     }
 }
 
-/// The answer to `--execute`: the number of moves, which are in this state.
-pub fn executed(moves: &[Move], state: &str) -> Answer<usize> {
-    Answer::new(json!({"partitions": moves.len(), "state": state}), moves.len())
+/// The answer to `--execute`, with a result for each partition. `ended`: `None` if nobody has waited for the moves that have begun.
+/// The value is the number of moves that have not failed.
+pub fn executed(begun: &[Move], ended: Option<&[Placement]>, refused: &Failures) -> Answer<usize> {
+    let (state, mut results) = match ended {
+        None => {
+            let of_move = |moved: &Move| result(&(moved.topic.clone(), moved.index), "begun", None);
+            ("begun", Vec::from_iter(begun.iter().map(of_move)))
+        }
+        Some(ended) => {
+            let of_placement = |found: &Placement| result(&found.key, found.state.name(), found.failure());
+            ("done", Vec::from_iter(ended.iter().map(of_placement)))
+        }
+    };
+    let missed = ended.unwrap_or_default().iter().filter_map(Placement::failure);
+    let count = begun.len() - missed.count();
+    results.extend(refused.results());
+    let state = if count == results.len() {
+        state
+    } else {
+        "incomplete"
+    };
+    Answer::new(
+        json!({"partitions": count, "state": state, "results": results}),
+        count,
+    )
+}
+
+fn result((topic, partition): &Key, state: &str, error: Option<String>) -> Value {
+    json!({"topic": topic, "partition": partition, "state": state, "error": error})
 }
 
 pub fn parse_rate(text: &str) -> Result<u64, String> {
@@ -95,7 +129,7 @@ pub async fn begin(
     cluster: &Cluster,
     moves: &[Move],
     bytes_per_second: Option<u64>,
-) -> Result<(Begun, Failures), AskError> {
+) -> Result<(Begun, Failures), Error> {
     let mut leaves_throttle = false;
     if let Some(rate) = bytes_per_second {
         leaves_throttle = !throttle::note(cluster, moves, rate).await?;
@@ -130,22 +164,43 @@ impl Cancel {
                 .any(|one| one.topic == key.0 && one.partition == key.1),
         };
         let mut keys: Vec<Key> = running.of_operators.into_keys().filter(is_named).collect();
-        let operator_count = keys.len();
         // A plan names its own moves, and not what the balancer does with the same partitions later.
         if self.from.is_none() {
-            keys.extend(running.of_balancer.into_keys());
+            keys.extend(running.of_balancer.keys().cloned());
         }
-        let balancer_count = keys.len() - operator_count;
-        let failures = Failures::of(ongoing::cancel(cluster, &keys).await?);
-        throttle::clear_if_idle(cluster).await?;
+        let outcomes = ongoing::cancel(cluster, &keys).await?;
+        let cancelled = Vec::from_iter(
+            outcomes
+                .iter()
+                .filter(|(_, result)| result.is_ok())
+                .map(|(key, _)| key),
+        );
+        let balancer_count = cancelled
+            .iter()
+            .filter(|key| running.of_balancer.contains_key(**key))
+            .count();
+        let mut results = Vec::from_iter(cancelled.iter().map(|key| result(key, "cancelled", None)));
+        let (cancelled_count, ended_count) = (cancelled.len(), keys.len().saturating_sub(outcomes.len()));
+        let failures = Failures::of(outcomes);
+        results.extend(failures.results());
+        let ended = (ended_count > 0).then(|| {
+            let moves = number::counted(ended_count, "move");
+            format!("{moves} had ended before the cancellation")
+        });
+        // An error would hide that the moves are cancelled.
+        let throttled = throttle::clear_if_idle(cluster).await.err();
+        let throttled = throttled.map(|error| {
+            format!("throttles may be left, which `ringlog reassign --verify` removes: {error}")
+        });
         let warning = (balancer_count > 0).then(|| {
             format!(
                 "this includes {} of the balancer, which will plan again; to stop it, set ringlog.balance=off, cancel the decommission, or give a topic that grows ringlog.balance.exclude=true",
                 number::counted(balancer_count, "move")
             )
         });
-        let json = json!({"cancelled": failures.total, "balancer_moves": balancer_count});
-        Ok(Answer::new(json, failures).warning(warning))
+        let json =
+            json!({"cancelled": cancelled_count, "balancer_moves": balancer_count, "results": results});
+        Ok(Answer::new(json, failures).warning([warning, ended, throttled].into_iter().flatten()))
     }
 }
 

@@ -5,6 +5,7 @@ mod electable;
 mod execute;
 pub mod observe;
 pub mod ongoing;
+mod placement;
 mod propose;
 mod running;
 mod status;
@@ -12,6 +13,7 @@ pub mod throttle;
 mod verify;
 
 pub use execute::{Begun, Cancel, Failures, Start, begin, elect_preferred_leaders, executed, parse_rate};
+pub use placement::{MoveState, Placement};
 pub use propose::{Proposal, Propose, TOLERANCE_DEFAULT};
 pub use running::Running;
 pub use status::{Broker, Overview, Progress, Status};

@@ -16,6 +16,8 @@ use kafka_protocol::messages::{
 use net::client::ClientError;
 use types::ErrorCode;
 
+use crate::Error;
+
 /// A partition: topic and index.
 pub type Key = (String, i32);
 
@@ -74,7 +76,7 @@ pub async fn ongoing(cluster: &Cluster, keys: Option<&[Key]>) -> Result<BTreeMap
 }
 
 /// Starts the moves.
-pub async fn start(cluster: &Cluster, assignments: &[Assignment]) -> Result<Outcomes, AskError> {
+pub async fn start(cluster: &Cluster, assignments: &[Assignment]) -> Result<Outcomes, Error> {
     let wanted = assignments.iter().map(|assignment| {
         let key = (assignment.topic.clone(), assignment.partition);
         (key, Some(assignment.replicas.clone()))
@@ -82,21 +84,15 @@ pub async fn start(cluster: &Cluster, assignments: &[Assignment]) -> Result<Outc
     alter(cluster, wanted.collect()).await
 }
 
-/// Cancels moves. It is no failure if a partition is not being reassigned.
-pub async fn cancel(cluster: &Cluster, keys: &[Key]) -> Result<Outcomes, AskError> {
+/// Cancels moves. A partition whose move has ended meanwhile has no outcome.
+pub async fn cancel(cluster: &Cluster, keys: &[Key]) -> Result<Outcomes, Error> {
     let mut outcomes = alter(cluster, keys.iter().map(|key| (key.clone(), None)).collect()).await?;
-    for (_, result) in &mut outcomes {
-        if result
-            .as_ref()
-            .is_err_and(|error| error.code() == Some(ErrorCode::NoReassignmentInProgress))
-        {
-            *result = Ok(());
-        }
-    }
+    let has_ended = |error: &AskError| error.code() == Some(ErrorCode::NoReassignmentInProgress);
+    outcomes.retain(|(_, result)| !result.as_ref().is_err_and(has_ended));
     Ok(outcomes)
 }
 
-async fn alter(cluster: &Cluster, wanted: Vec<(Key, Option<Vec<i32>>)>) -> Result<Outcomes, AskError> {
+async fn alter(cluster: &Cluster, wanted: Vec<(Key, Option<Vec<i32>>)>) -> Result<Outcomes, Error> {
     let mut outcomes = Outcomes::new();
     for part in wanted.chunks(PARTITIONS_PER_REQUEST) {
         let partitions = part.iter().map(|((topic, index), replicas)| {
@@ -121,7 +117,19 @@ async fn alter(cluster: &Cluster, wanted: Vec<(Key, Option<Vec<i32>>)>) -> Resul
             refused("reassignment", answer.error_code, answer.error_message.as_ref())?;
             Ok(answer)
         })
-        .await?;
+        .await;
+        // The earlier requests have had their effect, and the error must say so.
+        let answer =
+            answer.map_err(
+                |error| match outcomes.iter().filter(|(_, result)| result.is_ok()).count() {
+                    0 => Error::Ask(error),
+                    changed => Error::Partitions {
+                        failed: wanted.len().saturating_sub(changed),
+                        total: wanted.len(),
+                        first: Box::new(error),
+                    },
+                },
+            )?;
         for topic in answer.responses {
             for partition in topic.partitions {
                 let key = (topic.name.0.to_string(), partition.partition_index);

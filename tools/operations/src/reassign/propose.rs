@@ -174,7 +174,10 @@ pub(super) async fn of_assignments(
         .lean_collect();
     let plan =
         balancer::for_replicas(&observed.layout, &wanted).map_err(|error| Error::Usage(error.to_string()))?;
-    Ok((observed, plan))
+    match doubts::cordoned_target(&observed.layout, &plan.moves) {
+        Some(refusal) => Err(Error::Usage(refusal)),
+        None => Ok((observed, plan)),
+    }
 }
 
 impl Proposal {

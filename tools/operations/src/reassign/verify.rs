@@ -5,11 +5,11 @@
 use std::collections::BTreeMap;
 
 use balancer::assignment::Assignment;
-use client::{AskError, Cluster};
+use client::Cluster;
 use serde_json::json;
 
 use super::ongoing::{Key, Ongoing};
-use super::{Running, throttle};
+use super::{Placement, Running, throttle};
 use crate::{Answer, Error, Parsed, Table, request};
 
 request! {
@@ -23,20 +23,29 @@ request! {
 pub struct Verified {
     pub table: Table,
     pub is_done: bool,
+    /// The partitions of the plan that neither have its replicas, nor move.
+    pub missed_count: usize,
     pub balancer_move_count: usize,
 }
 
 impl Verify {
     async fn ask(&self, cluster: &Cluster) -> Result<Answer<Verified>, Error> {
-        let running = Running::ask(cluster, None).await?;
-        let table = match &self.from {
-            None => ongoing_table(&running.of_operators),
-            Some(assignments) => states_table(cluster, assignments, &running).await?,
+        let (table, missed_count, running) = match &self.from {
+            None => {
+                let running = Running::ask(cluster, None).await?;
+                (ongoing_table(&running.of_operators), 0, running)
+            }
+            Some(plan) => {
+                let (placements, running) = Placement::ask(cluster, plan).await?;
+                let missed = placements.iter().filter_map(Placement::failure);
+                (plan_table(&placements), missed.count(), running)
+            }
         };
-        let (is_done, balancer_move_count) = (running.of_operators.is_empty(), running.of_balancer.len());
-        if is_done {
+        let (is_idle, balancer_move_count) = (running.of_operators.is_empty(), running.of_balancer.len());
+        if is_idle {
             throttle::clear(cluster).await?;
         }
+        let is_done = is_idle && missed_count == 0;
         let json =
             json!({"partitions": table.to_json(), "done": is_done, "balancer_moves": balancer_move_count});
         Ok(Answer::new(
@@ -44,6 +53,7 @@ impl Verify {
             Verified {
                 table,
                 is_done,
+                missed_count,
                 balancer_move_count,
             },
         ))
@@ -64,41 +74,16 @@ fn ongoing_table(ongoing: &BTreeMap<Key, Ongoing>) -> Table {
     table
 }
 
-/// Compares each partition of a plan with its replicas in the cluster.
-async fn states_table(
-    cluster: &Cluster,
-    assignments: &[Assignment],
-    running: &Running,
-) -> Result<Table, AskError> {
-    let mut found: BTreeMap<Key, Vec<i32>> = BTreeMap::new();
-    for topic in cluster.topics(None).await? {
-        let name = topic.name;
-        let partitions = topic.partitions.into_iter();
-        found.extend(partitions.map(|partition| ((name.clone(), partition.index), partition.replicas)));
-    }
-    found.extend(running.of_balancer.clone());
+fn plan_table(placements: &[Placement]) -> Table {
     let mut table = Table::new(["TOPIC", "PARTITION", "WANTED", "NOW", "STATE"]);
-    for Assignment {
-        topic,
-        partition,
-        replicas: wanted,
-        ..
-    } in assignments
-    {
-        let key = (topic.clone(), *partition);
-        let (now, state) = match found.remove(&key) {
-            None => (Vec::new(), "no such partition"),
-            Some(now) if running.of_operators.contains_key(&key) => (now, "moving"),
-            Some(now) if now == *wanted => (now, "done"),
-            Some(now) => (now, "elsewhere"),
-        };
+    for found in placements {
         table.row([
-            json!(topic),
-            json!(partition),
-            json!(wanted),
-            json!(now),
-            json!(state),
+            json!(found.key.0),
+            json!(found.key.1),
+            json!(found.wanted),
+            json!(found.now),
+            json!(found.state.name()),
         ]);
     }
-    Ok(table)
+    table
 }
