@@ -62,6 +62,9 @@ impl Dump {
             }
         }
         match failed {
+            0 if journals.has_failed => Err(CliError::Usage(
+                "the dump may lack the last records, because a journal cannot be read".to_owned(),
+            )),
             0 => Ok(()),
             failed => Err(CliError::Some {
                 failed,

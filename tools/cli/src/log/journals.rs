@@ -24,6 +24,8 @@ pub struct Journals {
     unread: Vec<PathBuf>,
     /// Whether each directory that was read has journals.
     read: BTreeMap<PathBuf, bool>,
+    /// A journal that a segment has needed could not be read.
+    pub has_failed: bool,
 }
 
 impl Journals {
@@ -38,6 +40,7 @@ impl Journals {
                 .filter_map(|path| std::path::absolute(path).ok())
                 .collect(),
             read: BTreeMap::new(),
+            has_failed: false,
         }
     }
 
@@ -114,6 +117,7 @@ impl Journals {
                     output::note(&format!(
                         "ringlog: the records that only the journal has are left out: {error}"
                     ));
+                    self.has_failed = true;
                     false
                 })
             });

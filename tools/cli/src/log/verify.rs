@@ -116,7 +116,11 @@ fn verify(
         let problems = counted(findings.0.len(), "problem");
         let text = format!("file {number} of {}, {problems}", files.len());
         progress.show(bytes_done, text);
-        verifier.verify(file, findings, &progress)?;
+        match verifier.verify(file, findings, &progress) {
+            // A file that cannot be read must not hide the findings of the others.
+            Err(CliError::File { path, source }) => findings.unreadable(&path, None, "file", source),
+            checked => checked?,
+        }
         bytes_done += Some(file).filter(has_batches).map_or(0, bytes);
     }
     for (dir, journal) in &verifier.journals {

@@ -102,6 +102,26 @@ fn every_flipped_byte_of_a_batch_behind_its_length_is_found() {
     }
 }
 
+/// Breaks in production: one file that cannot be read ends the check, and the damage in the others stays unknown.
+#[test]
+fn an_unreadable_file_is_one_finding_among_others() {
+    let partition = Partition::new();
+    std::os::unix::fs::symlink("gone", partition.path("00000000000000000000.snapshot")).unwrap();
+    partition.damage("00000000000000000030.log", 70);
+    let findings = partition.findings();
+    let [unreadable, damaged] = &findings[..] else {
+        panic!("{findings:?}")
+    };
+    assert!(
+        unreadable.starts_with("00000000000000000000.snapshot: file: "),
+        "{unreadable}"
+    );
+    assert!(
+        damaged.starts_with("00000000000000000030.log: position 0: CRC"),
+        "{damaged}"
+    );
+}
+
 #[test]
 fn findings_name_file_position_expected_and_found() {
     let partition = Partition::new();
