@@ -367,6 +367,12 @@ types::planted_bugs! {
         IsolatedControllerStays,
     }
 
+    /// The scenario `may-stop` of clusters finds these.
+    OF_MAY_STOP {
+        /// The asked broker says from its own image whether a node may stop. It only checks that the other nodes answer.
+        StopJudgedWithoutWrite,
+    }
+
     /// The scenario `blind-broker` of clusters is a schedule for these.
     OF_BLIND_BROKER {
         /// A broker keeps a partition although it never learns that it is the leader.

@@ -54,6 +54,8 @@ pub enum Question {
     Panics,
     /// Gets the id of each impaired broker, with the cause as text. Needs DESCRIBE on the cluster.
     Impairments,
+    /// Gets [`HiddenTopics`](crate::hidden_topics::HiddenTopics). Needs DESCRIBE on the cluster.
+    HiddenTopics,
     /// Gets id and logged address of each voter that does not answer there: this broker, or a dedicated controller. Needs DESCRIBE on the cluster.
     WrongAddress,
     /// Gets a [`config::SettingsComparison`] of all live brokers. Needs DESCRIBE_CONFIGS on the cluster.
@@ -80,6 +82,11 @@ pub enum Question {
     },
     /// Gets a `Result<types::StoreStatus, types::Refusal>`. Needs DESCRIBE on the cluster for a status, otherwise ALTER.
     Store { action: types::StoreAction },
+    /// The result and the ACLs depend on the request.
+    DeletedTopics { request: crate::deleted_topics::Request },
+    /// Gets a `Result<Vec<types::StopCheck>, types::Refusal>` from the controller. Needs DESCRIBE on the cluster. Partitions of topics
+    /// without DESCRIBE are counted, but not named.
+    Stop { stops: types::StopQuestion },
 }
 
 impl Question {

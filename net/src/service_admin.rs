@@ -1,4 +1,4 @@
-//! ringlog's own request for the admin APIs of mirrors and of the balancer, on the Kafka listener.
+//! ringlog's own request for the admin APIs of mirrors, the balancer and the metadata store, and for checks before a stop, on the Kafka listener.
 //!
 //! Its body is the JSON of a [`Question`](crate::activity::Question) about one of them, and the response has the JSON of the answer. The
 //! headers are those of the [`registry`](crate::registry)'s requests, and ApiVersions lists it to the same clients.

@@ -14,6 +14,7 @@ from tables import await_rows, json_of, rows
 from wire import Wire, request
 
 API_VERSIONS = 18
+BROKER_CLIENT_ID = "ringlog-replica"
 
 
 def row(page, broker):
@@ -89,9 +90,43 @@ def questions(t, page, consoles):
         assert rows(page, "clients", "Broker", "Client id") == [("2", f"guest{MARKUP}")]
         assert_fits(page)
 
-    with t.case("overview: a broker's page says what uses its disk"):
+    with t.case("overview: Clients is in the menu, and lists the connections between brokers only on request"):
+        def internal(found):
+            return [row["client_id"] for row in found["rows"] if (row["client_id"] or "").startswith(BROKER_CLIENT_ID)]
+
+        page.goto("./")
+        entry = page.get_by_role("navigation", name="Sections").get_by_role("link", name="Clients")
+        entry.click()
+        expect(entry).to_have_attribute("aria-current", "page")
+        expect(page.locator("#remarks")).to_contain_text(re.compile(r"\d+ internal connections between the brokers"))
+        expect(page.get_by_role("table", name="clients")).not_to_contain_text(BROKER_CLIENT_ID)
+        for found in [json_of(page), consoles.shell.json("cluster clients")]:
+            assert found["internal_connections"] >= 6 and not internal(found), found
+        assert "internal connections: add --internal" in consoles.shell.text("cluster clients")
+        page.get_by_label("Internal connections").check()
+        expect(page.get_by_role("table", name="clients")).to_contain_text(BROKER_CLIENT_ID)
+        found = consoles.shell.json("cluster clients --internal")
+        assert found["internal_connections"] == 0 and internal(found), found
+
+    with t.case("overview: a client that uses the client id of brokers is listed"), Wire(consoles.cluster[1].address) as wire:
+        wire.send(request(API_VERSIONS, 0, 0, b"", f"{BROKER_CLIENT_ID}-guest"))
+        wire.answer()
+        page.goto("clients?clients.q=guest+replica")
+        assert rows(page, "clients", "Client id") == [(f"{BROKER_CLIENT_ID}-guest",)]
+
+    with t.case("overview: a broker's disks list its topics, the largest first"):
+        consoles.cluster.create_topic("videos", partitions=1)
+        consoles.shell.produce("videos", 0, 10, size=500_000)
+        page.goto("broker-disks?id=2")
+        await_rows(page, "topics", ["Topic", "Partitions"], [("videos", "1"), ("orders", "3")])
+        reloaded(page, lambda: rows(page, "topics", "Size")[0] == ("5.0 MB",), "the size of the replica")
+        assert json_of(page)[0]["largest_topics"] == consoles.shell.json("cluster log-dirs --broker 2")[0]["largest_topics"]
+        assert re.search(r"videos +1 +5.0 MB\n.* orders +3 ", consoles.shell.text("cluster log-dirs --broker 2"))
+
+    with t.case("overview: only the page of a broker's disks says how much is used, and by what"):
         page.goto("broker?id=2")
-        page.get_by_role("link", name="Disks").click()
+        await_rows(page, "directories", ["Used"], [("by use and topic",)])
+        page.get_by_role("link", name="by use and topic").click()
         expect(page.get_by_role("table", name="uses")).to_contain_text(re.compile("metadata.*others", re.DOTALL))
         assert_fits(page)
         assert json_of(page)[0]["usage"].keys() == consoles.shell.json("cluster log-dirs --broker 2")[0]["usage"].keys()
@@ -102,11 +137,14 @@ def without_permission(t, consoles):
         expect(page.get_by_role("table", name="brokers").locator("tbody tr")).to_have_count(3)
         expect(page.locator("#traffic")).to_contain_text("need DESCRIBE on the cluster")
         expect(page.locator("#first-steps")).to_contain_text("No topics that you may see")
+        expect(page.get_by_role("heading", name="Healthy as far as checked")).to_be_visible()
+        expect(page.locator(".figures div").filter(has_text="Topics")).to_contain_text("at least 0")
         expect(page.locator(".chart, .gauge")).to_have_count(0)
         assert [page.request.get(path).status for path in ["broker?id=1&json=1", "clients", "broker-disks?id=1"]] == [403] * 3
 
 
-def failures(t, page, cluster):
+def failures(t, page, consoles):
+    cluster = consoles.cluster
     victim = cluster.others(1, cluster.controller())[0]
     with t.case("overview: a broker that hangs is named, and the page answers without it"):
         cluster.pause(victim)
@@ -117,9 +155,16 @@ def failures(t, page, cluster):
             cluster.resume(victim)
         reloaded(page, lambda: row(page, victim).get_by_text("up", exact=True).count(), "the broker to answer again")
 
-    with t.case("overview: a killed broker appears on the open page"):
-        page.evaluate("window.isSameDocument = true")
+    with t.case("overview: a killed broker appears on the open pages, and ends the permission to stop another"), consoles.tab() as stop:
+        stop.goto("broker-stop?id=1")
+        answer = stop.get_by_role("region", name="Cost of a stop")
+        reloaded(stop, lambda: answer.get_by_role("heading", name="It may stop").count(), "the permission to stop")
+        for tab in [page, stop]:
+            tab.evaluate("window.isSameDocument = true")
         cluster.kill(victim)
+        expect(answer.get_by_role("heading", name="It may not stop yet")).to_be_visible()
+        expect(answer.get_by_role("link", name="orders")).to_be_visible()
+        assert stop.evaluate("window.isSameDocument")
         expect(row(page, victim)).to_contain_text(re.compile("no answer|down"))
         expect(page.get_by_role("region", name="Health").get_by_role("link", name=f"broker {victim}")).to_be_visible()
         expect(page.get_by_role("heading", name="Healthy")).to_have_count(0)
@@ -135,4 +180,4 @@ def run(t, browser):
         without_permission(t, secured)
         with tempfile.TemporaryDirectory() as folder:
             activity_cases.run(t, secured, Shell.of_user(secured.cluster[1].secured, "bob", Path(folder)))
-        failures(t, page, secured.cluster)
+        failures(t, page, secured)

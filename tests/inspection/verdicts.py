@@ -29,6 +29,24 @@ def run(t, cluster, admin, stranger):
         assert "not_permitted" not in admin.text(WAIT, "--json")
         assert "not_permitted" in [reason["code"] for reason in stranger.json(WAIT)["reasons"]]
 
+    with t.case("a user who may describe only the cluster learns that topics are left out"):
+        assert not admin.json("cluster info")["is_partial"] and not admin.run("cluster brokers")[2]
+        admin.text("acl add --allow-principal User:bob --cluster --operation describe")
+        wait_until(lambda: "not_checked" in stranger.run("cluster health --json")[1], "the permission")
+        assert "not_permitted" in [reason["code"] for reason in stranger.json(WAIT)["reasons"]]
+        assert stranger.json("cluster info")["is_partial"]
+        assert "only the topics that this user may describe" in stranger.run("cluster brokers")[2]
+
+    with t.case("may-stop counts the partitions that a user may not see, and does not name them"):
+        def offline(shell):
+            code, out, _ = shell.run("cluster may-stop 1 2 3 --json")
+            [cost] = [cost for cost in json.loads(out)["costs"] if cost["code"] == "offline_partitions"]
+            return code, cost["partitions"], cost["unnamed_partitions"]
+
+        code, names, unnamed = offline(admin)
+        assert (code, unnamed) == (4, 0) and "orders-2" in names, (code, names, unnamed)
+        assert offline(stranger) == (4, [], len(names))
+
     with t.case("without a cluster there is no verdict, also at the end of --wait"):
         nowhere = Shell(f"127.0.0.1:{free_port()}")
         assert "can be reached" in nowhere.refused("cluster health --timeout-ms 200")
@@ -74,6 +92,8 @@ def run(t, cluster, admin, stranger):
         cluster[victim].stop()
         code, status, reasons = await_reasons(admin, "offline_partitions", "under_min_isr", "brokers_down", "under_replicated")
         assert (code, status, reasons["offline_partitions"], reasons["under_min_isr"]) == (4, "unavailable", ["lone-0"], ["strict-0"]), reasons
+        code, _, reasons = await_reasons(stranger, "hidden_partitions_unavailable", "brokers_down", "hidden_partitions_under_replicated")
+        assert (code, reasons["hidden_partitions_unavailable"]) == (4, ["2 partitions"]), reasons
         code, out, err = admin.run("group lag billing")
         assert code == 0 and out.endswith("total lag at least 548\n") and "without a leader: 1" in err, (code, out, err)
         code, out, err = admin.run("topic list --sizes --json")

@@ -150,6 +150,8 @@ def upgrade(nodes):
             node.program = RINGLOG if is_upgraded else node.program
             node.start()
             wait_until(lambda: all(map(is_in_sync, nodes)), f"all replicas after the restart of broker {number}")
+            # Broker 1 is upgraded. The asked broker and the controller can have either version.
+            ask(node, "cluster", "may-stop", number % 3 + 1, "--wait", "1m")
             writer.await_more()
     for node in nodes:
         assert ask(node, "cluster", "info")["cluster_id"] == cluster_id

@@ -10,6 +10,7 @@
 //! | groups | `groups`, `group` | [`ListedGroup`], [`Group`] |
 //! | sizes and rates | `usage`, `sample`, `rates` | [`Usage`], [`Sample`], [`Rate`] |
 //! | bytes on the disks and in the bucket | `tiers` | [`Tiers`] |
+//! | deleted topics that the bucket still has | `deleted_topics` | [`DeletedTopic`] |
 //! | lag | `lag`, `lags` | [`PartitionLag`], [`Lags`] |
 //! | lag as a time, and its history | `time_lags`, `lag_histories` | [`TimeLags`], [`LagPoint`] |
 //! | health | `health`, `describe_brokers`, `observe` | [`Health`], [`Broker`], [`Observation`] and its [`Verdict`] |
@@ -37,6 +38,7 @@ mod configs;
 mod control;
 mod delegation_token;
 mod delete_topic;
+mod deleted_topics;
 mod described_topic;
 mod dialer;
 mod endpoint;
@@ -80,6 +82,7 @@ pub use checklist::{CheckOutcome, CheckStatus};
 pub use cluster::{ClientConfig, Cluster};
 pub use configs::{ConfigEntry, ConfigSource};
 pub use delegation_token::DelegationToken;
+pub use deleted_topics::{DeletedTopic, Kept};
 pub use described_topic::DescribedTopic;
 pub use dialer::Dialer;
 pub use endpoint::Endpoint;
@@ -92,8 +95,8 @@ pub use group::{
 };
 pub use group::{Commits, FoundCommits, GroupListing, LagPoint, TimeLags};
 pub use health::{
-    AddedReplicas, Broker, Directory, Fact, Health, MetadataLog, MirrorLag, Note, Observation, Reason,
-    Status, StopCheck, StopCost, Verdict,
+    AddedReplicas, Broker, Directory, Fact, Health, MetadataLog, MirrorLag, NoAnswer, Note, Observation,
+    Reason, Status, Unanswered, Verdict,
 };
 pub use http::{AdminPort, PageError};
 pub use listing::TopicListing;

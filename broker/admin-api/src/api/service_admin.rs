@@ -1,4 +1,4 @@
-//! ringlog's own request for mirrors, the balancer and the metadata store. It has a row like Kafka's APIs, but is not in the table.
+//! ringlog's own request for mirrors, the balancer, the metadata store and checks before a stop. It has a row like Kafka's APIs, but is not in the table.
 
 use std::rc::Rc;
 
@@ -10,7 +10,7 @@ use net::service_admin::{SERVICE_ADMIN, VERSION, response_frame};
 use shard::Shard;
 use types::{ErrorCode, Refusal};
 
-use crate::handling::{balance, mirror, store};
+use crate::handling::{balance, deleted_topics, mirror, stop_check, store};
 
 pub static API: Api = Api::new(
     SERVICE_ADMIN,
@@ -32,6 +32,8 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             is_forwarded,
         }) => balance::answer(&shard, context, request, is_forwarded).await,
         Some(Question::Store { action }) => activity::encode(&store::answer(&shard, context, action).await),
+        Some(Question::Stop { stops }) => activity::encode(&stop_check::answer(&shard, context, stops).await),
+        Some(Question::DeletedTopics { request }) => deleted_topics::answer(&shard, context, request).await,
         _ => activity::encode(&Err::<(), _>(Refusal::new(
             ErrorCode::InvalidRequest,
             "The request is malformed, too large, or of a newer version.",

@@ -101,6 +101,9 @@ pub async fn answer(
                 .filter_map(|broker| Some((broker.id.0, broker.impairment?.description())));
             activity::encode(&Vec::from_iter(impaired))
         }),
+        Some(Question::HiddenTopics) => Box::pin(super::hidden_topics::count(shard, context))
+            .await
+            .map(|hidden| activity::encode(&hidden)),
         Some(Question::WrongAddress) => match context.require_on_cluster(AclOperation::Describe) {
             Err(code) => Err(code),
             Ok(()) => {
@@ -159,7 +162,9 @@ pub async fn answer(
             request,
             is_forwarded,
         }) => Ok(super::balance::answer(shard, context, request, is_forwarded).await),
-        Some(Question::Store { .. }) => Err(ErrorCode::InvalidRequest),
+        Some(Question::Store { .. } | Question::Stop { .. } | Question::DeletedTopics { .. }) => {
+            Err(ErrorCode::InvalidRequest)
+        }
         Some(Question::Group { group }) => {
             match context.require(AclOperation::Describe, ResourceType::Group, &group) {
                 Err(code) => Err(code),

@@ -11,6 +11,7 @@ macro_rules! requests {
         request_of! {
             $(request: $name => Request::$name(request), Response::$name(content) => content: $response;)*
             request: UnregisterBroker => Request::UnregisterBroker(request), Response::UnregisterBroker => (): ();
+            request: types::StopQuestion => Request::CheckStop(request), Response::CheckStop(content) => content: Vec<types::StopCheck>;
             request: BalanceCommand => Request::Balance(request), Response::Balance(content) => content: Vec<Result<(), ApiError>>;
         }
     };

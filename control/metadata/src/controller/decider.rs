@@ -26,7 +26,7 @@ use super::settings::{Settings, SettingsCache};
 use super::tiering::serves_tiering;
 use crate::delegation_token::{TokenIndex, TokenKey};
 use crate::image::{ClusterImage, ConfigResource, ResourceKind};
-use crate::record::{FeatureLevelRecord, Record};
+use crate::record::{FeatureLevelRecord, NoOpRecord, Record};
 use config::{BrokerConfig, ConfigView, Overrides};
 
 /// `metadata.version` of a new cluster: 4.3-IV0. ringlog needs no later level, and Kafka 4.3 can still use
@@ -180,6 +180,7 @@ impl Controller {
             Request::CreateTopics(request) => self.create_topics(context, request, image),
             Request::AutoCreateTopics(request) => self.auto_create_topics(context, request, image),
             Request::DeleteTopics(request) => self.delete_topics(context, request, image),
+            Request::PurgeTopic(request) => super::kept_topics::purge(&request, image),
             Request::CreatePartitions(request) => self.create_partitions(context, request, image),
             Request::AlterConfigs(request) => self.alter_configs(context, request, image),
             Request::IncrementalAlterConfigs(request) => {
@@ -212,6 +213,11 @@ impl Controller {
             Request::Mirror(command) => self.change_mirrors(context, command, image),
             Request::Balance(command) => self.balance(context, command, image),
             Request::Store(command) => super::store_move::decide(context, command, image),
+            Request::CheckStop(_) => Err(ApiError::new(ErrorCode::InvalidRequest, "A check is no change.")),
+            Request::NoOp => Ok(Decision {
+                response: Response::NoOp,
+                records: vec![NoOpRecord::default().into()],
+            }),
         }?;
         let counted = decision
             .records

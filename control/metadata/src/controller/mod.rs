@@ -30,6 +30,7 @@ mod heartbeats;
 mod impairments;
 mod internal_topics;
 mod isolation;
+mod kept_topics;
 mod leader_ranking;
 mod liveness;
 mod log_comparison;
@@ -40,6 +41,7 @@ mod older_copy;
 mod partition_change;
 mod placement;
 mod producer_ids;
+mod protected_topics;
 mod quorum_starts;
 mod reassignments;
 mod request;
@@ -48,6 +50,7 @@ mod roles;
 mod schemas_topic;
 mod scram_credentials;
 mod settings;
+mod stop_check;
 mod store_move;
 mod tick;
 mod tiering;
@@ -71,6 +74,7 @@ pub use features::{
 };
 pub use growth::{broker_count, short_topics, wanted_replica_count};
 pub use internal_topics::InternalTopic;
+pub use kept_topics::{KeptTopic, PurgeTopic};
 pub use liveness::Liveness;
 pub use mirrors::{
     ADOPTS_SETTINGS, Completion, LedPartition, MIRROR_VERSION_FEATURE, MirrorChange, MirrorCommand,
@@ -100,6 +104,7 @@ pub use response::{
 };
 pub use roles::unregister_controller;
 pub(crate) use roles::{check_roles, stand_in};
+pub use stop_check::{Ballot, WriteProof};
 pub use store_move::{FirstVoter, StoreCommand, StoreMove, Upload, has_log_ended, last_move};
 pub(crate) use store_move::{brokers_without_moves, continuation, ends_log, first_epoch_after};
 pub(crate) use tiering::bucket_needed;

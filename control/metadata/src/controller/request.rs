@@ -21,6 +21,7 @@ pub enum Request {
     CreateTopics(CreateTopics),
     AutoCreateTopics(AutoCreateTopics),
     DeleteTopics(DeleteTopics),
+    PurgeTopic(super::PurgeTopic),
     CreatePartitions(CreatePartitions),
     AlterConfigs(AlterConfigs),
     IncrementalAlterConfigs(IncrementalAlterConfigs),
@@ -48,6 +49,19 @@ pub enum Request {
     Mirror(MirrorCommand),
     Balance(BalanceCommand),
     Store(super::StoreCommand),
+    /// The service answers it, after a [`Request::NoOp`].
+    CheckStop(types::StopQuestion),
+    /// Writes a record that changes nothing. Kafka and all releases read it.
+    NoOp,
+}
+
+impl Request {
+    pub(crate) fn deletes_topics(&self) -> bool {
+        match self {
+            Request::Charged(_, request) => request.deletes_topics(),
+            request => matches!(request, Request::DeleteTopics(_)),
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Default, Serialize, Deserialize)]

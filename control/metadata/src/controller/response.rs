@@ -15,6 +15,7 @@ pub enum Response {
     CreateTopics(Vec<NamedResult<CreatedTopic>>),
     AutoCreateTopics(Vec<NamedResult<CreatedTopic>>),
     DeleteTopics(Vec<DeletedTopic>),
+    PurgeTopic,
     CreatePartitions(Vec<NamedResult<()>>),
     AlterConfigs(Vec<AlteredResource>),
     IncrementalAlterConfigs(Vec<AlteredResource>),
@@ -51,6 +52,9 @@ pub enum Response {
     Balance(Vec<Result<(), ApiError>>),
     /// The result of a survey; `None` for the end of the log.
     Store(Option<types::StoreStatus>),
+    /// By stop.
+    CheckStop(Vec<types::StopCheck>),
+    NoOp,
 }
 
 impl Response {

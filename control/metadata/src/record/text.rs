@@ -83,6 +83,7 @@ impl Record {
                 (..0, next) => format!("the next producer id is {next}"),
                 (broker, next) => format!("broker {broker} gets producer ids below {next}"),
             },
+            Record::NoOp(_) => "nothing changes".to_owned(),
             // It may be a newer version of a record with a secret.
             Record::Opaque(record) => {
                 format!("unknown record {} of version {}", record.api_key, record.version)

@@ -6,6 +6,7 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
+use engine::planted::{self, Bug};
 use futures_util::future::{Either, select};
 use reactor::sync::Notify;
 use reactor::{Instant, mailbox};
@@ -18,6 +19,7 @@ use super::predecessor;
 use super::probe::{self, Found};
 use super::queue::Queue;
 use super::shared_state::{SharedState, Suspicion};
+use super::stop_checks::StopChecks;
 use super::wire::{Question, Reply};
 use crate::controller::{ApiError, Request, Response, StoreCommand};
 use crate::store::Leadership;
@@ -33,6 +35,7 @@ pub(super) struct CallRouter {
     state: Rc<SharedState>,
     queue: Rc<Queue>,
     watch: Rc<BrokerWatch>,
+    stop_checks: Rc<StopChecks>,
     /// `None` for a cluster of one broker.
     peers: Option<Rc<dyn Peers>>,
     link: RefCell<Option<Link>>,
@@ -57,6 +60,7 @@ impl CallRouter {
         peers: Option<Rc<dyn Peers>>,
     ) -> CallRouter {
         CallRouter {
+            stop_checks: StopChecks::new(state.clone(), watch.clone()),
             state,
             queue,
             watch,
@@ -111,7 +115,11 @@ impl CallRouter {
             .detach();
             return;
         }
-        if self.state.leading().is_some() || self.peers.is_none() {
+        let is_check = matches!(call.request, Request::CheckStop(_));
+        if self.state.leading().is_some()
+            || self.peers.is_none()
+            || (is_check && planted::is(Bug::StopJudgedWithoutWrite))
+        {
             self.decide(call);
             return;
         }
@@ -124,6 +132,12 @@ impl CallRouter {
             match outcome {
                 // This broker has become the controller in the meantime.
                 None => router.submit(call),
+                // For the rolling upgrade from 0.7.0, whose controller cannot check a stop. A write brings this broker's image up to date.
+                Some(Err(CallError::Refused(error)))
+                    if is_check && error.code == ErrorCode::UnsupportedVersion =>
+                {
+                    router.decide(call)
+                }
                 Some(outcome) => drop(call.answer.send(outcome)),
             }
         })
@@ -131,6 +145,10 @@ impl CallRouter {
     }
 
     fn decide(self: &Rc<Self>, call: Call) {
+        if let Request::CheckStop(question) = call.request {
+            self.stop_checks.ask(self, question, call.answer);
+            return;
+        }
         if let Request::BrokerHeartbeat(heartbeat) = &call.request
             && let Some(status) = self.watch.heartbeat(heartbeat)
         {
@@ -275,8 +293,8 @@ impl CallRouter {
                 let offset = Offset(offset);
                 // The caller may look for the result on this broker, so wait until its shards have it. Do not
                 // wait for a heartbeat: its answer proves that the controller lives, however late its log is
-                // read here.
-                if !matches!(request, Request::BrokerHeartbeat(_)) {
+                // read here. A check has no result to look for.
+                if !matches!(request, Request::BrokerHeartbeat(_) | Request::CheckStop(_)) {
                     let _reached = reactor::timeout(left(give_up), self.state.reached(offset)).await;
                 }
                 Some(Ok(Decided {
@@ -298,11 +316,19 @@ impl CallRouter {
                 let error = ApiError::new(ErrorCode::UnsupportedVersion, message);
                 Some(Err(CallError::Refused(error)))
             }
+            Ok(Reply::Misunderstood(_)) if matches!(request, Request::CheckStop(_) | Request::NoOp) => {
+                let error = ApiError::new(
+                    ErrorCode::UnsupportedVersion,
+                    "The controller has an earlier version.",
+                );
+                Some(Err(CallError::Refused(error)))
+            }
             Ok(
                 other @ (Reply::Pong
                 | Reply::Suspects(_)
                 | Reply::Store(_)
                 | Reply::Process { .. }
+                | Reply::Confirmed { .. }
                 | Reply::Misunderstood(_)),
             ) => {
                 tracing::error!(reply = ?other, "the controller's answer");
@@ -408,6 +434,8 @@ fn can_be_repeated(request: &Request) -> bool {
             | Request::ReportLogs(_)
             | Request::Mirror(_)
             | Request::Store(_)
+            | Request::CheckStop(_)
+            | Request::NoOp
             | Request::AllocateProducerIds(_)
             | Request::AutoCreateTopics(_)
     )

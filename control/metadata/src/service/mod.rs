@@ -13,7 +13,8 @@
 //!
 //! Read in this order: `Runner` (following, campaigns), `leader`, `call_router`, `membership`
 //! (this broker's registration and heartbeats), `broker_watch` (liveness of all brokers, at the controller),
-//! `store_watch` (whether the store answers), `relocation` and `missed_move` (the move to another store).
+//! `store_watch` (whether the store answers), `relocation` and `missed_move` (the move to another store), `stop_checks`
+//! (whether nodes may stop).
 //!
 //! Bounds: each shard's mailbox, the queue, the group taken from it, and the calls forwarded to another
 //! broker. A full mailbox rejects a call at once ([`CallError::Busy`]).
@@ -47,6 +48,7 @@ mod session;
 mod shared_state;
 mod snapshots;
 mod start;
+mod stop_checks;
 mod store_survey;
 mod store_watch;
 mod wire;

@@ -11,10 +11,11 @@ use super::peers::Peers;
 use super::port::{Call, CallError, Outcome};
 use super::probe;
 use super::shared_state::SharedState;
+use super::stop_checks;
 use super::store_survey::{self, Check};
 use super::wire::{Question, Reply};
 use crate::controller::{Request, unregister_controller};
-use types::BrokerId;
+use types::{BrokerId, Offset};
 
 /// Answers other members. Lives on the control thread, shared through an `Rc`.
 pub struct RemoteCalls {
@@ -104,6 +105,7 @@ impl RemoteConnection {
                 let check = with_check.then_some(Check { marker });
                 Reply::Store(Box::new(store_survey::answer(&self.calls.state, check).await))
             }
+            Ok(Question::Confirm { offset }) => stop_checks::confirm(&self.calls.state, Offset(offset)).await,
             Ok(Question::Decide(request)) => {
                 if let Request::BrokerHeartbeat(heartbeat) = &*request {
                     self.broker.set(Some(heartbeat.broker_id));

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::port::CallError;
-use crate::controller::{ApiError, Request, Response};
+use crate::controller::{ApiError, Ballot, Request, Response};
 use types::{BrokerId, ControllerEpoch};
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -23,6 +23,8 @@ pub(super) enum Question {
         #[serde(default)]
         marker: Option<Uuid>,
     },
+    /// Asks the member to reply when it has published the metadata log up to this offset. Releases up to 0.7.0 do not understand it.
+    Confirm { offset: i64 },
     /// A request to the active controller.
     Decide(Box<Request>),
 }
@@ -36,6 +38,11 @@ pub(super) enum Reply {
     Process {
         broker_id: BrokerId,
         incarnation_id: Uuid,
+    },
+    /// The answer to [`Question::Confirm`].
+    Confirmed {
+        incarnation_id: Uuid,
+        ballot: Ballot,
     },
     /// The decision, true on every broker that has the metadata log up to `offset`.
     Decided {

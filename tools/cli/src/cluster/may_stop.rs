@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use clap::Args;
-use client::{Status, StopCheck};
+use client::{AskError, Status};
 use operations::duration::parse_interval;
+use serde_json::json;
+use types::StopCheck;
 
 use super::health::{explain, unhealthy};
 use crate::CliError;
@@ -18,7 +20,7 @@ pub struct MayStop {
     /// Brokers or dedicated controllers that would stop together.
     #[arg(value_name = "ID", required = true, value_parser = clap::value_parser!(i32).range(0..))]
     nodes: Vec<i32>,
-    /// Wait for missing replicas and voters, at most so long, like 90s or 5m.
+    /// Wait for missing replicas, voters and the metadata store, at most so long, like 90s or 5m.
     #[arg(long, value_name = "DURATION", value_parser = parse_interval)]
     wait: Option<Duration>,
     #[command(flatten)]
@@ -47,7 +49,13 @@ impl MayStop {
     }
 
     async fn check(&self) -> Result<StopCheck, CliError> {
-        Ok(self.target.connect().await?.check_stop(&self.nodes).await?)
+        let check = self.target.connect().await?.check_stop(&self.nodes).await;
+        if matches!(check, Err(AskError::NotShown(_))) {
+            output::note(
+                "ringlog: until one broker is upgraded, ask with the command of the brokers' release",
+            );
+        }
+        Ok(check?)
     }
 
     async fn check_until_final(&self, last: &mut Result<StopCheck, CliError>) {
@@ -56,8 +64,8 @@ impl MayStop {
             *last = self.check().await;
             let obstacle = match &*last {
                 Ok(check) => {
-                    let temporary = check.costs.iter().find(|cost| cost.is_temporary);
-                    temporary.map(|cost| cost.problem.to_owned())
+                    let temporary = check.costs().iter().find(|cost| cost.is_temporary);
+                    temporary.map(|cost| cost.problem.clone())
                 }
                 Err(CliError::Ask(error)) if error.is_retriable() => Some(error.to_string()),
                 Err(_) => None,
@@ -75,18 +83,30 @@ impl MayStop {
 
     fn view(&self, check: &StopCheck) -> View {
         if self.target.json {
-            return View::json(&check.to_json());
+            return View::json(&json!(check));
         }
         let style = |is_temporary| if is_temporary { Style::Warning } else { Style::Bad };
         let mut view = View::text();
-        match check.may_stop() {
-            true => view.line(&[(Style::Good, &check.headline())]),
-            false => view.line(&[(style(check.should_wait()), &check.headline())]),
-        }
-        for cost in &check.costs {
+        let subject = match check.nodes.as_slice() {
+            [id] => format!("node {id}"),
+            ids => format!(
+                "nodes {}",
+                Vec::from_iter(ids.iter().map(i32::to_string)).join(", ")
+            ),
+        };
+        let (overall, verdict) = match (check.may_stop(), check.should_wait()) {
+            (true, _) => (Style::Good, "may stop"),
+            (false, true) => (Style::Warning, "may not stop yet"),
+            (false, false) => (Style::Bad, "may not stop, and waiting does not help"),
+        };
+        view.line(&[(overall, &format!("{subject} {verdict}"))]);
+        for cost in check.costs() {
             view.line(&[]);
-            view.line(&[(style(cost.is_temporary), cost.problem)]);
-            explain(&mut view, &cost.partitions, cost.action);
+            view.line(&[(style(cost.is_temporary), &cost.problem)]);
+            if let Some(unnamed) = cost.unnamed() {
+                view.line(&[(Style::Plain, "  "), (Style::Plain, &unnamed)]);
+            }
+            explain(&mut view, &cost.partitions, &cost.action);
         }
         view
     }

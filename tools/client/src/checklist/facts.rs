@@ -1,4 +1,4 @@
-//! Collects the facts from which the outcome of each check follows. All requests only read.
+//! Collects the facts from which the outcome of each check follows. No request changes the cluster.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use kafka_protocol::messages::describe_acls_response::DescribeAclsResource;
 use net::activity::{self, Question};
 use net::setup::BrokerSetup;
 use reactor::join_all;
-use types::{ErrorCode, PermissionType};
+use types::{ErrorCode, PermissionType, StopCheck, StopQuestion};
 
 use super::CheckOutcome;
 use crate::portable_acls::all_acls;
@@ -31,6 +31,8 @@ pub(super) struct Facts {
     /// The ACLs that allow something to [`STRANGERS`], on any host.
     pub open_acls: Result<Vec<DescribeAclsResource>, AskError>,
     pub quotas: Result<Vec<ClientQuota>, AskError>,
+    /// The stop of each node alone.
+    pub stops: Result<Vec<StopCheck>, AskError>,
 }
 
 /// The configs that decide which failures a topic's acknowledged records survive.
@@ -56,6 +58,7 @@ impl Cluster {
             }
         }
         Ok(CheckOutcome::all(&Facts {
+            stops: Box::pin(stops(self, &seen)).await,
             seen,
             setups,
             guarantees,
@@ -96,6 +99,18 @@ async fn setups(cluster: &Cluster, seen: &Observation) -> BTreeMap<i32, Result<B
     let brokers = seen.live_brokers.iter().copied();
     let answers = join_all(brokers.filter(|id| !seen.is_unreachable(*id)).map(ask)).await;
     answers.into_iter().collect()
+}
+
+async fn stops(cluster: &Cluster, seen: &Observation) -> Result<Vec<StopCheck>, AskError> {
+    // The question would wait for an election.
+    if seen.controller.is_none() {
+        return Err(AskError::Refused {
+            what: "the controller".to_owned(),
+            code: ErrorCode::NotController,
+            message: Some("none is active".to_owned()),
+        });
+    }
+    cluster.check_stops(StopQuestion::EachAlone).await
 }
 
 async fn guarantees(

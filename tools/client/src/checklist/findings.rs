@@ -7,7 +7,7 @@ use kafka_protocol::messages::describe_acls_response::DescribeAclsResource;
 use types::{LeanCollect, PatternType, ResourceType};
 
 use super::facts::{Facts, Guarantees};
-use crate::{ClientQuota, StopCheck, Topic, Verdict};
+use crate::{ClientQuota, Topic, Verdict};
 
 /// The limit that docs/operate/machine-settings.md advises.
 const OPEN_FILES_MIN: u64 = 100_000;
@@ -36,7 +36,10 @@ fn health(facts: &Facts) -> Vec<Finding> {
         .filter_map(|(code, problem, action, subjects)| {
             let check = match code {
                 // The checks that these concern find them by themselves.
-                "not_permitted" | "settings_differ" | "internal_topics_unreplicated" => return None,
+                "not_permitted" | "not_checked" | "unanswered" => return None,
+                "settings_differ" | "internal_topics_unreplicated" | "two_voters" | "only_voter" => {
+                    return None;
+                }
                 "log_dirs_offline" | "log_dirs_full" | "log_dirs_low" => Check::Disks,
                 "rack_loss" => Check::Zones,
                 "voters_silent" | "voters_moved" => Check::Quorum,
@@ -226,34 +229,20 @@ fn topics(facts: &Facts) -> Vec<Finding> {
 
 /// The costs that `cluster may-stop` names for each broker and voter.
 fn restarts(facts: &Facts) -> Vec<Finding> {
-    let seen = &facts.seen;
-    if !seen.knows_stop_costs() {
-        return Vec::new();
-    }
-    let nodes: BTreeSet<i32> = seen
-        .live_brokers
-        .iter()
-        .chain(&seen.voters)
-        .copied()
-        .lean_collect();
     let mut found = Vec::new();
-    for id in nodes {
-        let costs = StopCheck::of(seen, &[id]).costs.into_iter();
-        found.extend(
-            costs
-                .filter(|cost| cost.code != "not_permitted")
-                .filter_map(|cost| {
-                    let problem = format!("nodes whose stop has a cost: {}", cost.problem);
-                    let subject = match cost.partitions.as_slice() {
-                        [] => format!("node {id}"),
-                        [only] => format!("node {id} ({only})"),
-                        [first, rest @ ..] => format!("node {id} ({first} and {} more)", rest.len()),
-                    };
-                    Check::Restarts
-                        .finding(cost.code, &problem, cost.action)
-                        .of_any([subject])
-                }),
-        );
+    for check in facts.stops.iter().flatten() {
+        for cost in check.costs() {
+            let count = cost.partitions.len() + cost.unnamed_partitions;
+            let partitions = match (cost.partitions.first(), count) {
+                (_, 0) => String::new(),
+                (None, _) => format!(" ({count} not listed)"),
+                (Some(only), 1) => format!(" ({only})"),
+                (Some(first), _) => format!(" ({first} and {} more)", count - 1),
+            };
+            let problem = format!("nodes whose stop has a cost: {}", cost.problem);
+            let finding = Check::Restarts.finding(&cost.code, &problem, &cost.action);
+            found.extend(finding.of_any(check.nodes.iter().map(|id| format!("node {id}{partitions}"))));
+        }
     }
     found
 }

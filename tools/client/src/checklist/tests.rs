@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 use config::{Check, MinInsync, SettingDifference, SettingsComparison};
 use kafka_protocol::messages::describe_acls_response::DescribeAclsResource;
 use net::setup::BrokerSetup;
-use types::{ErrorCode, PatternType, ResourceType};
+use types::{ErrorCode, PatternType, ResourceType, StopCheck, StopCost};
 
 use super::facts::{Facts, Guarantees};
 use super::{CheckOutcome, CheckStatus};
@@ -54,6 +54,7 @@ fn sound_cluster() -> Facts {
         guarantees: Ok(BTreeMap::new()),
         settings: Ok(SettingsComparison::default()),
         open_acls: Ok(Vec::new()),
+        stops: Ok(Vec::new()),
         quotas: Ok(vec![ClientQuota {
             entity: [("user".to_owned(), None)].into(),
             key: "producer_byte_rate".to_owned(),
@@ -151,7 +152,7 @@ fn weak_topics_are_named() {
         |replicas: &[i32], guarantees| findings(|facts| add_topic(facts, "weak", replicas, guarantees));
     assert_eq!(
         with(&[2], SAFE),
-        "replicas:few_replicas[weak] guarantees:one_copy_acknowledged[weak] restarts:offline_partitions[node 2 (weak-0)]"
+        "replicas:few_replicas[weak] guarantees:one_copy_acknowledged[weak]"
     );
     assert_eq!(
         with(&[1, 2], SAFE),
@@ -161,10 +162,7 @@ fn weak_topics_are_named() {
         min_insync_replicas: MinInsync::Set(2),
         ..SAFE
     };
-    assert_eq!(
-        with(&[1, 2], needs_both),
-        "replicas:few_replicas[weak] restarts:under_min_isr[node 1 (weak-0),node 2 (weak-0)]"
-    );
+    assert_eq!(with(&[1, 2], needs_both), "replicas:few_replicas[weak]");
     let weakest = Guarantees {
         min_insync_replicas: MinInsync::Set(1),
         has_unclean_elections: true,
@@ -173,6 +171,24 @@ fn weak_topics_are_named() {
     assert_eq!(
         with(&[1, 2, 3], weakest),
         "guarantees:one_copy_acknowledged[weak] guarantees:unclean_elections[weak] guarantees:not_fsynced[weak]"
+    );
+}
+
+/// Breaks in production: the check names no broker, or passes because the costs are in topics that the user cannot see.
+#[test]
+fn the_costs_of_stops_are_findings() {
+    let stop = |id, partitions: &[&str], unnamed_partitions| {
+        let cost = StopCost {
+            partitions: partitions.iter().map(|name| (*name).to_owned()).collect(),
+            unnamed_partitions,
+            ..StopCost::lasting("offline_partitions", "", "")
+        };
+        StopCheck::new(vec![id], vec![cost])
+    };
+    let stops = vec![stop(1, &["a-0"], 0), stop(2, &["a-1", "a-2"], 3), stop(3, &[], 2)];
+    assert_eq!(
+        findings(|facts| facts.stops = Ok(stops)),
+        "restarts:offline_partitions[node 1 (a-0),node 2 (a-1 and 4 more),node 3 (2 not listed)]"
     );
 }
 
@@ -229,7 +245,7 @@ fn the_problems_of_the_cluster_are_found() {
     assert_eq!(findings(without_racks), "zones:few_racks[]");
     assert_eq!(
         checks(CheckStatus::Failed, |facts| facts.seen.voters = vec![1]),
-        "zones quorum restarts"
+        "zones quorum"
     );
     assert_eq!(
         findings(|facts| facts.seen.directories[0].space = Some((GB, 100 * GB))),
@@ -285,16 +301,14 @@ fn a_check_without_its_facts_is_unknown() {
     );
     assert_eq!(
         unknown(|facts| setup(facts, 1).has_hidden_topics = true),
-        "health zones replicas guarantees restarts backup"
+        "health zones replicas guarantees backup"
     );
     assert_eq!(
         unknown(|facts| facts.guarantees = Ok([("t".to_owned(), Err(forbidden()))].into())),
-        "health zones guarantees restarts"
+        "health zones guarantees"
     );
-    assert_eq!(
-        unknown(|facts| facts.seen.voters.clear()),
-        "zones quorum restarts"
-    );
+    assert_eq!(unknown(|facts| facts.seen.voters.clear()), "zones quorum");
+    assert_eq!(unknown(|facts| facts.stops = Err(forbidden())), "restarts");
     assert_eq!(unknown(|facts| facts.settings = Err(forbidden())), "settings");
     assert_eq!(
         unknown(|facts| facts.open_acls = Err(forbidden())),
@@ -321,7 +335,12 @@ fn a_failed_question_makes_its_check_unknown() {
         (Fact::Mirrors, "health"),
     ] {
         let unknown = checks(CheckStatus::Unknown, |facts| {
-            facts.seen.unanswered.push((2, fact))
+            let cause = crate::NoAnswer::Failed("timeout".to_owned());
+            facts.seen.unanswered.push(crate::Unanswered {
+                broker: 2,
+                fact,
+                cause,
+            })
         });
         assert_eq!(unknown, check, "{fact:?}");
     }

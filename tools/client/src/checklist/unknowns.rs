@@ -3,7 +3,7 @@
 use config::{Check, Finding};
 
 use super::facts::Facts;
-use crate::{AskError, Fact};
+use crate::{AskError, Fact, Unanswered};
 
 pub(super) fn of(check: Check, facts: &Facts) -> Vec<Finding> {
     let seen = &facts.seen;
@@ -20,10 +20,7 @@ pub(super) fn of(check: Check, facts: &Facts) -> Vec<Finding> {
             }
         }
     }
-    let reads_configs = matches!(
-        check,
-        Check::Health | Check::Zones | Check::Guarantees | Check::Restarts
-    );
+    let reads_configs = matches!(check, Check::Health | Check::Zones | Check::Guarantees);
     if reads_configs {
         match &facts.guarantees {
             Ok(topics) => errors.extend(topics.iter().filter_map(|(topic, guarantees)| {
@@ -40,6 +37,7 @@ pub(super) fn of(check: Check, facts: &Facts) -> Vec<Finding> {
     let own = match check {
         Check::Settings => facts.settings.as_ref().err().zip(Some("the settings")),
         Check::Authorization => facts.open_acls.as_ref().err().zip(Some("the ACLs")),
+        Check::Restarts => facts.stops.as_ref().err().zip(Some("the cost of stops")),
         Check::Quotas => facts.quotas.as_ref().err().zip(Some("the quotas")),
         _ => None,
     };
@@ -53,7 +51,6 @@ pub(super) fn of(check: Check, facts: &Facts) -> Vec<Finding> {
     let lacks_voters = seen.voters.is_empty() && matches!(seen.store.as_deref(), Some("quorum") | None);
     let mut unanswered: Vec<String> = match check {
         Check::Quorum | Check::Zones if lacks_voters => vec!["the voters".to_owned()],
-        Check::Restarts if lacks_voters || !seen.knows_stop_costs() => vec!["the voters".to_owned()],
         Check::Machines => {
             let unread = facts.known_setups().flat_map(|(id, setup)| {
                 let files = setup
@@ -82,11 +79,11 @@ pub(super) fn of(check: Check, facts: &Facts) -> Vec<Finding> {
         }
         _ => Vec::new(),
     };
-    for (id, fact) in &seen.unanswered {
-        let (needed_by, subject) = purpose(*fact);
+    for Unanswered { broker, fact, .. } in &seen.unanswered {
         // A broker without a setup is named above, with the cause.
-        if needed_by == check && (check == Check::Quorum || matches!(facts.setups.get(id), Some(Ok(_)))) {
-            unanswered.push(format!("{subject} on broker {id}"));
+        let has_setup = matches!(facts.setups.get(broker), Some(Ok(_)));
+        if needed_by(*fact) == Some(check) && (check == Check::Quorum || has_setup) {
+            unanswered.push(format!("{} on broker {broker}", fact.name()));
         }
     }
     found.extend(match seen.lacks_permission {
@@ -96,18 +93,19 @@ pub(super) fn of(check: Check, facts: &Facts) -> Vec<Finding> {
     found
 }
 
-/// The check that judges a fact, and the fact's name.
-fn purpose(fact: Fact) -> (Check, &'static str) {
+/// The check that judges a fact. `None`: the checks ask for it themselves.
+fn needed_by(fact: Fact) -> Option<Check> {
     match fact {
-        Fact::Bucket => (Check::Backup, "the bucket's status"),
-        Fact::VoterAddresses => (Check::Quorum, "the voters' addresses"),
-        Fact::Damage => (Check::Health, "damaged replicas"),
-        Fact::Stalls => (Check::Health, "stalled work"),
-        Fact::Clock => (Check::Health, "the clock"),
-        Fact::Panics => (Check::Health, "panics"),
-        Fact::Impairments => (Check::Health, "the list of impaired brokers"),
-        Fact::Mirrors => (Check::Health, "the mirrors' status"),
-        Fact::Balancer => (Check::Health, "the balancer's status"),
+        Fact::Bucket => Some(Check::Backup),
+        Fact::VoterAddresses => Some(Check::Quorum),
+        Fact::Damage
+        | Fact::Stalls
+        | Fact::Clock
+        | Fact::Panics
+        | Fact::Impairments
+        | Fact::Mirrors
+        | Fact::Balancer => Some(Check::Health),
+        Fact::HiddenTopics | Fact::Settings => None,
     }
 }
 

@@ -8,12 +8,13 @@ mod observation;
 mod reasons;
 mod stop_check;
 mod summary;
+mod unanswered;
 mod verdict;
 
 pub use added_replicas::AddedReplicas;
 pub use mirrors::MirrorLag;
 pub use notes::Note;
-pub use observation::{Directory, Fact, Observation};
-pub use stop_check::{StopCheck, StopCost};
+pub use observation::{Directory, Observation};
 pub use summary::{Broker, Health, MetadataLog};
+pub use unanswered::{Fact, NoAnswer, Unanswered};
 pub use verdict::{Reason, Status, Verdict};

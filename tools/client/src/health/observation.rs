@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use config::{MIN_INSYNC_REPLICAS, MinInsync, SettingDifference, SettingsComparison};
-use futures_util::future::{join, join4, join5};
+use futures_util::future::{join, join5};
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_protocol::messages::{DescribeLogDirsRequest, DescribeQuorumRequest, MetadataRequest, TopicName};
 use mirror::{LinkStatus, MirrorRequest};
 use net::activity::{Question, decode};
 use net::client::ClientError;
 use net::damage::MissingOffsets;
+use net::hidden_topics::HiddenTopics;
 use net::stalls::StalledWork;
 use net::tiers::Bucket;
 use reactor::join_all;
@@ -17,7 +18,7 @@ use types::AclOperation;
 
 use super::notes::crowded_topics;
 use super::summary::{brokers, controller, is_allowed, may_describe, metadata_log};
-use super::{AddedReplicas, Broker, MetadataLog};
+use super::{AddedReplicas, Broker, Fact, MetadataLog, NoAnswer, Unanswered, unanswered};
 use crate::{AskError, Cluster, ConfigEntry, Topic, link_statuses, refused, retry, text};
 
 /// A broker refuses records below 16 MiB plus 8 MiB for each core. This covers 62 cores.
@@ -45,8 +46,6 @@ pub struct Observation {
     pub unreachable_brokers: Vec<(i32, String)>,
     /// Empty if no quorum has the metadata, or its leader does not answer.
     pub voters: Vec<i32>,
-    /// A quorum has the metadata, but its leader has not answered.
-    pub lacks_voters: bool,
     /// Voters of the metadata quorum that do not fetch from its leader.
     pub silent_voters: Vec<i32>,
     /// Voters that do not answer at their address in the metadata log, with that address.
@@ -77,22 +76,10 @@ pub struct Observation {
     pub min_insync_replicas: BTreeMap<String, MinInsync>,
     /// The client may not describe the cluster or the configs of a topic, so some of the above is missing.
     pub lacks_permission: bool,
-    /// The questions that have failed, by broker. The fields above then show no problem, although there may be one.
-    pub unanswered: Vec<(i32, Fact)>,
-}
-
-/// The subject of a question that only ringlog's brokers answer.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fact {
-    Bucket,
-    Damage,
-    Stalls,
-    Clock,
-    Panics,
-    Impairments,
-    VoterAddresses,
-    Mirrors,
-    Balancer,
+    /// The topics that `topics` lacks. Nothing is counted if the client may not describe the cluster.
+    pub hidden: HiddenTopics,
+    /// The fields above show no problem for these questions, although there may be one.
+    pub unanswered: Vec<Unanswered>,
 }
 
 #[derive(Debug, Clone)]
@@ -124,7 +111,7 @@ impl Cluster {
     }
 }
 
-pub(super) async fn observe_now(cluster: &Cluster) -> Result<Observation, AskError> {
+async fn observe_now(cluster: &Cluster) -> Result<Observation, AskError> {
     let mut seen = Observation::default();
     let registered = cluster.registered_brokers().await?;
     // A broker that is about to fail, or has just restarted, shows in the partitions later than here. So they come last.
@@ -153,8 +140,9 @@ pub(super) async fn observe_now(cluster: &Cluster) -> Result<Observation, AskErr
     seen.metadata_log = metadata_log(control);
     seen.ask_quorum(cluster).await?;
     seen.ask_ringlog(cluster).await;
-    if seen.metadata_log != MetadataLog::Unknown && is_allowed(&registered, AclOperation::DescribeConfigs) {
-        Box::pin(seen.ask_settings(cluster)).await;
+    if seen.metadata_log != MetadataLog::Unknown {
+        let may_ask = is_allowed(&registered, AclOperation::DescribeConfigs);
+        Box::pin(seen.ask_settings(cluster, may_ask)).await;
     }
     seen.ask_balancer(cluster).await;
     seen.topics = cluster.topics(None).await?;
@@ -173,6 +161,11 @@ pub(super) async fn observe_now(cluster: &Cluster) -> Result<Observation, AskErr
 impl Observation {
     pub(crate) fn is_unreachable(&self, broker: i32) -> bool {
         self.unreachable_brokers.iter().any(|(id, _)| *id == broker)
+    }
+
+    /// Whether `topics`, and the brokers' counts of partitions, may lack some.
+    pub fn may_lack_topics(&self) -> bool {
+        self.lacks_permission || self.hidden.topic_count > 0
     }
 
     pub(super) fn controller_broker(&self) -> Option<i32> {
@@ -216,8 +209,8 @@ impl Observation {
         }
     }
 
-    /// Asks about buckets, damaged replicas, stalls, clocks, panics, addresses, mirrors and impairments. Asks only brokers that have
-    /// just described their directories, so that a broker that hangs costs no second timeout.
+    /// Asks about buckets, damaged replicas, stalls, clocks, panics, addresses, mirrors, impairments and hidden topics. Asks only brokers
+    /// that have just described their directories, so that a broker that hangs costs no second timeout.
     async fn ask_ringlog(&mut self, cluster: &Cluster) {
         let mut brokers: Vec<i32> = self.directories.iter().map(|dir| dir.broker).collect();
         brokers.dedup();
@@ -239,14 +232,15 @@ impl Observation {
                 with_partitions: false,
             };
             let answer = cluster.mirror_at(broker, &request).await;
-            vec![(broker, answer.and_then(link_statuses).ok())]
+            vec![(broker, answer.and_then(link_statuses).map_err(NoAnswer::from))]
         };
-        let (buckets, damage, clocks, links, (impaired, moved, panic_counts, stalls)) = join5(
+        let any = controller.or(brokers.first().copied());
+        let (buckets, damage, clocks, links, (impaired, moved, panic_counts, stalls, hidden)) = join5(
             ask_each::<Option<Bucket>>(cluster, &brokers, &Question::Bucket, decode),
             ask_each::<Vec<MissingOffsets>>(cluster, &brokers, &Question::Damage, decode),
             ask_each::<i64>(cluster, &brokers, &Question::Clock, decode),
             links,
-            join4(
+            join5(
                 ask_each::<Vec<(i32, String)>>(
                     cluster,
                     controller.as_slice(),
@@ -256,9 +250,15 @@ impl Observation {
                 ask_each::<Vec<(i32, String)>>(cluster, &voters, &Question::WrongAddress, decode),
                 ask_each::<u64>(cluster, &brokers, &Question::Panics, decode),
                 ask_each::<Vec<StalledWork>>(cluster, &brokers, &Question::Stalls, decode),
+                ask_each::<HiddenTopics>(cluster, any.as_slice(), &Question::HiddenTopics, decode),
             ),
         )
         .await;
+        self.hidden = self
+            .answered(Fact::HiddenTopics, hidden)
+            .pop()
+            .unwrap_or_default()
+            .1;
         self.moved_voters = without_brokers(self.answered(Fact::VoterAddresses, moved));
         self.impaired_brokers = without_brokers(self.answered(Fact::Impairments, impaired));
         self.links = without_brokers(self.answered(Fact::Mirrors, links));
@@ -270,28 +270,40 @@ impl Observation {
     }
 
     /// Returns the answers that have arrived, and notes the others as [unanswered](Self::unanswered).
-    fn answered<T>(&mut self, fact: Fact, answers: Vec<(i32, Option<T>)>) -> Vec<(i32, T)> {
+    pub(super) fn answered<T>(
+        &mut self,
+        fact: Fact,
+        answers: Vec<(i32, Result<T, NoAnswer>)>,
+    ) -> Vec<(i32, T)> {
         let mut known = Vec::new();
         for (broker, answer) in answers {
             match answer {
-                Some(answer) => known.push((broker, answer)),
-                None => self.unanswered.push((broker, fact)),
+                Ok(answer) => known.push((broker, answer)),
+                Err(cause) => self.unanswered.push(Unanswered { broker, fact, cause }),
             }
         }
         known
     }
 
     /// Any broker knows the settings of all. During an upgrade, the first ones may not know the question.
-    async fn ask_settings(&mut self, cluster: &Cluster) {
+    async fn ask_settings(&mut self, cluster: &Cluster, is_allowed: bool) {
         let mut brokers: Vec<i32> = self.directories.iter().map(|dir| dir.broker).collect();
         brokers.dedup();
+        let mut last = None;
         for broker in brokers {
-            let answer = cluster.ask_privately(broker, &Question::Settings).await;
-            let comparison = answer.ok().flatten().and_then(|answer| decode(&answer));
-            if let Some(SettingsComparison { differences, .. }) = comparison {
-                self.setting_differences = differences;
-                return;
+            let answer = match is_allowed {
+                true => {
+                    unanswered::ask::<SettingsComparison>(cluster, broker, &Question::Settings, decode).await
+                }
+                // The question would leave a denial in the broker's log.
+                false => Err(NoAnswer::Forbidden),
+            };
+            if last.insert((broker, answer)).1.is_ok() {
+                break;
             }
+        }
+        if let Some((_, comparison)) = self.answered(Fact::Settings, Vec::from_iter(last)).pop() {
+            self.setting_differences = comparison.differences;
         }
     }
 
@@ -321,9 +333,6 @@ impl Observation {
         self.lacks_permission |=
             refused("quorum", answer.error_code, None).is_err_and(|error| error.is_forbidden());
         let logs = answer.topics.iter().flat_map(|topic| &topic.partitions);
-        let mut codes = logs.clone().map(|log| log.error_code).chain([answer.error_code]);
-        self.lacks_voters =
-            codes.any(|code| refused("quorum", code, None).is_err_and(|error| error.is_retriable()));
         let voters = logs.flat_map(|log| &log.current_voters);
         self.voters = voters.clone().map(|voter| voter.replica_id.0).collect();
         // The leader reports its own last fetch as now, by its own clock.
@@ -350,7 +359,7 @@ impl Observation {
         Ok(())
     }
 
-    pub(super) fn note_minimums(&mut self, minimums: Vec<Minimum>) -> Result<(), AskError> {
+    fn note_minimums(&mut self, minimums: Vec<Minimum>) -> Result<(), AskError> {
         for (topic, minimum) in minimums {
             match minimum {
                 Err(error) if error.is_forbidden() => self.lacks_permission = true,
@@ -363,17 +372,14 @@ impl Observation {
     }
 }
 
-/// The answer of each broker. `None`: the request has failed, or the broker does not know the question.
+/// The answer of each broker.
 async fn ask_each<T>(
     cluster: &Cluster,
     brokers: &[i32],
     question: &Question,
     decode: fn(&[u8]) -> Option<T>,
-) -> Vec<(i32, Option<T>)> {
-    let ask = async |broker| {
-        let answer = cluster.ask_privately(broker, question).await.ok().flatten();
-        (broker, answer.and_then(|answer| decode(&answer)))
-    };
+) -> Vec<(i32, Result<T, NoAnswer>)> {
+    let ask = async |broker| (broker, unanswered::ask(cluster, broker, question, decode).await);
     join_all(brokers.iter().copied().map(ask)).await
 }
 
@@ -390,12 +396,9 @@ fn without_brokers<T>(answers: Vec<(i32, Vec<T>)>) -> Vec<T> {
 }
 
 /// A topic's name, and its `min.insync.replicas` if the broker tells it.
-pub(super) type Minimum = (String, Result<Option<MinInsync>, AskError>);
+type Minimum = (String, Result<Option<MinInsync>, AskError>);
 
-pub(super) async fn min_insync_replicas(
-    cluster: &Cluster,
-    topics: Vec<&Topic>,
-) -> Result<Vec<Minimum>, AskError> {
+async fn min_insync_replicas(cluster: &Cluster, topics: Vec<&Topic>) -> Result<Vec<Minimum>, AskError> {
     if topics.is_empty() {
         return Ok(Vec::new());
     }

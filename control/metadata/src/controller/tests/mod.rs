@@ -33,6 +33,7 @@ mod placement;
 mod reassignments;
 mod replica_counts;
 mod roles;
+mod stop_check;
 mod tiering;
 mod topics;
 mod walk;
