@@ -45,6 +45,8 @@ pub const LIVENESS: &str = "every partition has a leader within ten seconds";
 /// If the controller and `min.insync.replicas` in-sync replicas are healthy and reach each other, a lasting fault of other brokers stalls
 /// a partition at most once, and for a limited time.
 pub const WRITES_RESUME: &str = "a healthy majority takes writes";
+/// If `may-stop` allows a stop, every partition takes writes after it.
+pub const STOP_PROMISE: &str = "an allowed stop is no outage";
 /// When all disks are equally slow, a hand-over would gain nothing. The leaders stay, and continue to take writes.
 pub const EQUALLY_SLOW: &str = "equally slow brokers keep their partitions";
 /// Without a fault that producers feel, no leader moves, no replica leaves the ISR, and no broker is fenced.

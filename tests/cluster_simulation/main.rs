@@ -33,6 +33,7 @@ mod liveness;
 mod log_mover;
 mod logs;
 mod lone_coordinator;
+mod may_stop;
 mod member;
 mod metadata;
 mod mirror;
@@ -76,7 +77,7 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 66] = [
+static SCENARIOS: [Entry; 67] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<follower_stream::FollowerStream>(),
@@ -111,6 +112,7 @@ static SCENARIOS: [Entry; 66] = [
     Entry::of::<stalled_work::StalledWork>(),
     Entry::of::<takeover::Takeover>(),
     Entry::of::<restarts::Restarts>(),
+    Entry::of::<may_stop::MayStop>(),
     Entry::of::<harm::TwoElections>(),
     Entry::of::<harm::OrdinaryDay>(),
     Entry::of::<harm::LeaderChanges>(),

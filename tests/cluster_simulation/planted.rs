@@ -27,6 +27,7 @@ use crate::identity::{
 use crate::late_fetch::LateFetch;
 use crate::liveness::Liveness;
 use crate::lone_coordinator::LoneCoordinator;
+use crate::may_stop::MayStop;
 use crate::mirror::Mirror;
 use crate::predecessor::Predecessor;
 use crate::promises::{DeposedCoordinator, HungElection, UnansweredJoin};
@@ -223,6 +224,7 @@ fn hunts() -> Vec<Hunt> {
         long_schedule::<RepairRetry>(broker::Bug::OF_REPAIR_RETRY),
         long_schedule::<DamagedOffsets>(broker::Bug::OF_DAMAGED_OFFSETS),
         Hunt::of::<Liveness>(&[broker::Bug::OF_LIVENESS], &[]),
+        Hunt::of::<MayStop>(&[broker::Bug::OF_MAY_STOP], &[]),
         Hunt::of::<StoreMove>(&[broker::Bug::OF_STORE_MOVE], &[]),
         Hunt::of::<StoreMistakes>(&[broker::Bug::OF_STORE_MISTAKES], &[]),
         Hunt::of::<Damage>(&[broker::Bug::OF_DAMAGE], &[]),

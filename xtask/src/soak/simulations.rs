@@ -42,6 +42,7 @@ const ROUND: &[(&str, u64)] = &[
     ("stalled-work", 1),
     ("takeover", 10),
     ("restarts", 5),
+    ("may-stop", 16),
     ("store-move", 12),
     ("store-mistakes", 12),
     ("controllers", 10),
