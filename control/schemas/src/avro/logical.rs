@@ -18,10 +18,10 @@ const DAY: i128 = 86_400 * SECOND;
 pub(super) enum Logical {
     Decimal(Decimal),
     Temporal(Temporal),
-    /// In a `fixed` of 16 bytes.
+    /// In a string, or in a `fixed` of 16 bytes.
     Uuid,
-    /// Valid, and shown as its underlying type.
-    Other,
+    /// A `duration` or a `big-decimal`, which is shown as its bytes.
+    Binary,
 }
 
 /// An int or long that counts units of time.
@@ -55,10 +55,8 @@ impl Logical {
             ("local-timestamp-millis", Kind::Long) => temporal(Form::LocalTimestamp, MILLISECOND),
             ("local-timestamp-micros", Kind::Long) => temporal(Form::LocalTimestamp, MICROSECOND),
             ("local-timestamp-nanos", Kind::Long) => temporal(Form::LocalTimestamp, 1),
-            ("uuid", Kind::Fixed(_, 16)) => Some(Self::Uuid),
-            ("uuid", Kind::String) | ("duration", Kind::Fixed(_, 12)) | ("big-decimal", Kind::Bytes) => {
-                Some(Self::Other)
-            }
+            ("uuid", Kind::String | Kind::Fixed(_, 16)) => Some(Self::Uuid),
+            ("duration", Kind::Fixed(_, 12)) | ("big-decimal", Kind::Bytes) => Some(Self::Binary),
             _ => None,
         }
     }
@@ -81,10 +79,15 @@ impl Temporal {
         }
     }
 
-    /// Parses the text that [`Self::print`] writes. `None` also if the text is more precise than the unit.
+    /// Parses the text that [`Self::print`] writes. `None` also if the type has no room for a part of it, such as a zone.
     pub fn parse(self, text: &str) -> Option<i64> {
         let civil = |text: &str| Some(text.parse::<DateTime>().ok()?.duration_since(EPOCH));
         let since_epoch = match self.form {
+            // jiff would drop an offset or a zone, and the date before a time. It would read "1200" as noon.
+            Form::Date | Form::LocalTimestamp if text.bytes().skip(10).any(|byte| b"+-[".contains(&byte)) => {
+                return None;
+            }
+            Form::Time if text.get(2..3) != Some(":") || text.contains(['+', '-', '[']) => return None,
             Form::Date | Form::LocalTimestamp => civil(text)?,
             Form::Time => text.parse::<Time>().ok()?.duration_since(Time::midnight()),
             Form::Timestamp => match text.parse::<Timestamp>() {

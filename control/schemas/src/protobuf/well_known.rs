@@ -50,6 +50,8 @@ impl WellKnown {
         // prost-types slices the text at fixed places.
         let text = Some(text).filter(|text| text.is_ascii() && text.len() <= 40)?;
         let (seconds, nanos) = match self {
+            // prost-types would take a local time for UTC.
+            Self::Timestamp if !text.get(10..)?.contains(['Z', 'z', '+', '-']) => return None,
             Self::Timestamp => text
                 .parse()
                 .ok()

@@ -1,4 +1,5 @@
-//! JSON to Avro's binary encoding. It accepts plain JSON, Avro's JSON encoding, and all that the decoder prints.
+//! JSON to Avro's binary encoding. It accepts plain JSON, what the decoder prints, and Avro's JSON encoding except for the bytes of
+//! decimals and UUIDs.
 //!
 //! A missing field takes its default. An unknown field is an error, because it is usually a typing mistake.
 

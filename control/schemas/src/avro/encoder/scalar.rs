@@ -46,7 +46,12 @@ impl Encoder<'_> {
                 let double = finite.or_else(|| value.as_str().and_then(not_finite));
                 self.out.extend(double.ok_or_else(invalid)?.to_le_bytes());
             }
-            (Kind::String, Value::String(text)) => self.sized(text.as_bytes()),
+            (Kind::String, Value::String(text)) => {
+                if matches!(logical, Some(Logical::Uuid)) && logical::parse_uuid(text).is_none() {
+                    return Err(invalid());
+                }
+                self.sized(text.as_bytes());
+            }
             (Kind::Enum(_, symbols), Value::String(symbol)) => {
                 let unknown = || {
                     format!(
@@ -102,6 +107,7 @@ impl Encoder<'_> {
     }
 }
 
+/// A logical type takes only the forms that the decoder prints for it. Any text is also a string of bytes, so "N/A" would be an amount.
 fn bytes(value: &Value, logical: Option<Logical>) -> Option<Vec<u8>> {
     let latin1 = |text: &str| {
         text.chars()
@@ -110,14 +116,15 @@ fn bytes(value: &Value, logical: Option<Logical>) -> Option<Vec<u8>> {
     };
     match (value, logical) {
         (Value::Number(number), Some(Logical::Decimal(decimal))) => decimal.parse(number),
-        (Value::Array(bytes), Some(Logical::Decimal(_))) => bytes
+        (Value::Array(bytes), Some(Logical::Decimal(decimal))) => bytes
             .iter()
             .map(|byte| byte.as_number()?.as_str().parse().ok())
-            .collect(),
-        // In Avro's JSON encoding, "12.5" means four bytes. A guess would silently write a wrong amount.
-        (Value::String(text), Some(Logical::Decimal(_))) if text.parse::<f64>().is_ok() => None,
-        (Value::String(text), Some(Logical::Uuid)) => logical::parse_uuid(text).or_else(|| latin1(text)),
-        (Value::String(text), _) => latin1(text),
+            .collect::<Option<Vec<u8>>>()
+            .filter(|bytes| decimal.print(bytes).is_none()),
+        (Value::String(text), Some(Logical::Uuid)) => logical::parse_uuid(text),
+        // Their counts and lengths are small numbers, and so control characters. "12.5" and "P1Y2M3DT4H5M" have none.
+        (Value::String(text), Some(Logical::Binary)) if text.contains(char::is_control) => latin1(text),
+        (Value::String(text), None) => latin1(text),
         _ => None,
     }
 }
@@ -129,7 +136,11 @@ fn expectation(underlying: String, logical: Option<Logical>) -> String {
         }
         Some(Logical::Temporal(unit)) => format!("{underlying} or a text like \"{}\"", unit.example()),
         None if underlying == "bytes" => "bytes as a string of characters up to U+00FF".to_owned(),
-        Some(Logical::Uuid | Logical::Other) | None => underlying,
+        Some(Logical::Uuid) => "a UUID like \"123e4567-e89b-12d3-a456-426614174000\"".to_owned(),
+        Some(Logical::Binary) => {
+            "the binary form of the logical type, with one character for each byte".to_owned()
+        }
+        None => underlying,
     }
 }
 

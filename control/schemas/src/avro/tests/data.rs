@@ -4,6 +4,13 @@ use super::{LIST, json, record, schema};
 
 const DECIMAL: &str = "{'type':'bytes','logicalType':'decimal','precision':5,'scale':2}";
 const TIMESTAMP: &str = "{'type':'long','logicalType':'timestamp-millis'}";
+const DATE: &str = "{'type':'int','logicalType':'date'}";
+const TIME: &str = "{'type':'int','logicalType':'time-millis'}";
+const LOCAL_TIMESTAMP: &str = "{'type':'long','logicalType':'local-timestamp-millis'}";
+const UUID_BYTES: &str = "{'type':'fixed','name':'U','size':16,'logicalType':'uuid'}";
+const UUID_TEXT: &str = "{'type':'string','logicalType':'uuid'}";
+const DURATION: &str = "{'type':'fixed','name':'D','size':12,'logicalType':'duration'}";
+const BIG_DECIMAL: &str = "{'type':'bytes','logicalType':'big-decimal'}";
 const EVENTS: &str = "[{'type':'record','name':'a.On','fields':[{'name':'x','type':'int'}]},\
                       {'type':'record','name':'a.Off','fields':[{'name':'y','type':'int'}]}]";
 
@@ -38,14 +45,16 @@ fn values_are_decoded_and_encoded_to_the_same_bytes() {
         (DECIMAL, b"\x06123", "[49,50,51]"),
         ("{'type':'fixed','name':'D','size':3,'logicalType':'decimal','precision':6}", b"\xff\xff\xfe", "-2"),
         ("{'type':'fixed','name':'D','size':1,'logicalType':'decimal','precision':6}", b"x", "'x'"),
-        ("{'type':'int','logicalType':'date'}", b"\x01", "'1969-12-31'"),
-        ("{'type':'int','logicalType':'time-millis'}", b"\xd2\x0f", "'00:00:01.001'"),
-        ("{'type':'int','logicalType':'time-millis'}", b"\x01", "-1"),
+        (DATE, b"\x01", "'1969-12-31'"),
+        (TIME, b"\xd2\x0f", "'00:00:01.001'"),
+        (TIME, b"\x01", "-1"),
         ("{'type':'long','logicalType':'local-timestamp-nanos'}", b"\x02", "'1970-01-01T00:00:00.000000001'"),
         (TIMESTAMP, b"\x01", "'1969-12-31T23:59:59.999Z'"),
         (TIMESTAMP, b"\xfe\xef\xfe\xa1\xfa\x9d\x73", "'9999-12-31T23:59:59.999Z'"),
         (TIMESTAMP, b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", "-9223372036854775808"),
-        ("{'type':'fixed','name':'U','size':16,'logicalType':'uuid'}", &[0xab; 16], "'abababab-abab-abab-abab-abababababab'"),
+        (UUID_BYTES, &[0xab; 16], "'abababab-abab-abab-abab-abababababab'"),
+        (UUID_TEXT, b"\x48ABABABAB-abab-abab-abab-abababababab", "'ABABABAB-abab-abab-abab-abababababab'"),
+        (BIG_DECIMAL, b"\x06\x02}\x02", r"'\u0002}\u0002'"),
     ];
     for (text, bytes, value) in values {
         assert_eq!(schema(text).decode(bytes), Ok(json(value)), "{text}");
@@ -87,7 +96,8 @@ fn other_spellings_and_missing_fields_are_accepted() {
         (TIMESTAMP, "1000", "'1970-01-01T00:00:01Z'"),
         (TIMESTAMP, "'2024-01-31T12:00:00+02:00'", "'2024-01-31T10:00:00Z'"),
         (DECIMAL, "1.5e1", "15.00"),
-        (DECIMAL, r"'\u0001'", "0.01"),
+        (DATE, "'2024-01-31 00:00'", "'2024-01-31'"),
+        (TIME, "'12:30'", "'12:30:00'"),
         (&defaults, "{}", "{'a':7,'b':0.49}"),
     ] {
         let bytes = schema(text).encode(&json(value), None).unwrap();
@@ -146,6 +156,30 @@ fn json_that_does_not_fit_is_rejected_with_its_field() {
     ] {
         let error = schema(text).encode(&json(value), None).unwrap_err().0;
         assert!(error.contains(reason), "{value}: {error}");
+    }
+}
+
+/// Breaks in production: "N/A" in a file of payments is stored as the amount 51239.05.
+#[test]
+fn a_logical_type_takes_no_value_that_it_would_change() {
+    let fixed_decimal = "{'type':'fixed','name':'D','size':3,'logicalType':'decimal','precision':6}";
+    #[rustfmt::skip]
+    let rejected: &[(&str, &[&str])] = &[
+        (DECIMAL, &["'N/A'", "'12,50'", "'12.50 '", "'BOI='", "''", "[12,50]"]),
+        (fixed_decimal, &["'N/A'"]),
+        (BIG_DECIMAL, &["'12.5'", "''", "12.5"]),
+        (DURATION, &["'P1Y2M3DT4H5M'"]),
+        (UUID_BYTES, &["'0123456789abcdef'"]),
+        (UUID_TEXT, &["'N/A'", "''"]),
+        (DATE, &["'2024-01-31T00:00:00+02:00'", "'2024-01-31T12:00'"]),
+        (TIME, &["'1200'", "'12:00:00-05:00'", "'2024-01-31T12:00:00'"]),
+        (LOCAL_TIMESTAMP, &["'2024-01-31T12:00+02:00'", "'2024-01-31T12:00Z'", "'2024-01-31T12:00[Europe/Oslo]'"]),
+    ];
+    for (text, values) in rejected {
+        for value in *values {
+            let error = schema(text).encode(&json(value), None).unwrap_err().0;
+            assert!(error.contains("expected"), "{text}: {value}: {error}");
+        }
     }
 }
 

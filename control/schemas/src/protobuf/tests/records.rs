@@ -55,6 +55,10 @@ fn json_that_does_not_fit_is_rejected_with_its_place() {
             r#"{"created":"yesterday"}"#,
             "Order.created: expected google.protobuf.Timestamp",
         ),
+        (
+            r#"{"created":"2024-01-31T12:00:00"}"#,
+            "expected google.protobuf.Timestamp",
+        ),
         (r#"{"detail":{"@type":"x/y.Z"}}"#, "has no type"),
         ("[]", "expected acme.shop.Order"),
         ("{", "invalid JSON"),
