@@ -6,6 +6,7 @@ import re
 import struct
 import subprocess
 import tempfile
+import uuid
 from pathlib import Path
 
 from registries import one_broker, record
@@ -170,6 +171,22 @@ def records(t, shell, broker):
         shell.feed("schema register :.eu:prices-value - --reference Money=money", record("Price", net="Money"))
         shell.feed("produce prices --subject :.eu:prices-value", {"net": {"euros": 5}})
         assert shell.text("consume prices -e --decode --schema-context eu") == '{"net":{"euros":5}}\n'
+
+    with t.case("the subject of a topic selects the context of its ids, guids and references"):
+        for context, field in [("a", "refund"), ("b", "payment")]:
+            shell.feed(f"schema register :.{context}:sum -", record("Sum", **{field: "int"}))
+            shell.feed(f"schema register :.{context}:{field}s-value - --reference Sum=sum", record("Entry", sum="Sum"))
+        shell.feed("schema register sum -", record("Sum", other="int"))
+        shown = shell.json("schema show payments-value --id 2")
+        assert shown["subjects"] == [{"subject": ":.b:payments-value", "version": 1}], shown
+        shell.feed("produce refunds --schema-id 2", {"sum": {"refund": 1}})
+        shell.feed("produce payments --encode", {"sum": {"payment": 2}})
+        header = {"key": "__value_schema_id", "value_base64": base64.b64encode(b"\1" + uuid.UUID(shown["guid"]).bytes).decode()}
+        shell.feed("produce payments --json", {"value": "\x06", "headers": [header]})
+        found = [(one["topic"], one["value"]["sum"]) for one in shell.records("refunds payments --decode")]
+        assert sorted(found, key=str) == [("payments", {"payment": 2}), ("payments", {"payment": 3}), ("refunds", {"refund": 1})], found
+        assert [one["offset"] for one in shell.records("payments --filter sum.payment=2")] == [0]
+        assert shell.records("payments --decode --schema-context a")[0]["value"] == {"sum": {"refund": 2}}
 
     with t.case("more schemas than the cache holds"):
         ids = [broker.registry.register(f"wide-{index}", {**record("R", n="int"), "doc": f"{index}" * 900_000}) for index in range(6)]

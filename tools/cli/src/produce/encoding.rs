@@ -61,12 +61,11 @@ impl EncodingFlags {
                           subject: &Option<String>,
                           id: Option<i32>,
                           message: &Option<String>| {
+            let own = format!("{topic}-{part}");
             let choice = match (id, subject) {
-                (Some(id), _) => SchemaChoice::Id(id),
+                (Some(id), _) => SchemaChoice::Id { id, subject: own },
                 (None, Some(subject)) => SchemaChoice::LatestOf(subject.clone()),
-                (None, None) if is_set || message.is_some() => {
-                    SchemaChoice::LatestOf(format!("{topic}-{part}"))
-                }
+                (None, None) if is_set || message.is_some() => SchemaChoice::LatestOf(own),
                 (None, None) => return Ok(None),
             };
             Encoder::load(cluster, &choice, message.as_deref())

@@ -17,8 +17,8 @@ pub struct Show {
     /// A number, or latest.
     #[arg(value_name = "VERSION", default_value = "latest")]
     number: Version,
-    /// Show the schema with this id or guid, and the subjects that have it.
-    #[arg(long, value_name = "ID", conflicts_with_all = ["subject", "deleted"], value_parser = Parsed::by(parse_key))]
+    /// Show the schema with this id or guid, and the subjects that have it. Each context counts its own ids, and SUBJECT selects one.
+    #[arg(long, value_name = "ID", conflicts_with_all = ["number", "deleted"], value_parser = Parsed::by(parse_key))]
     id: Option<Parsed<SchemaKey>>,
     /// Also find versions that are soft-deleted.
     #[arg(long)]
@@ -54,7 +54,7 @@ impl Show {
         let mut fact = |label: &str, fact: &str| {
             view.line(&[(Style::Heading, &format!("{label:<15}")), (Style::Plain, fact)]);
         };
-        if let Some(subject) = &self.subject {
+        if let (Some(subject), None) = (&self.subject, &self.id) {
             fact("subject", subject);
             fact("version", &entry.version.to_string());
             fact(

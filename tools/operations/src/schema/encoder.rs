@@ -11,7 +11,11 @@ use crate::Error;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SchemaChoice {
     LatestOf(String),
-    Id(i32),
+    /// The topic's subject selects the context, as it will for the readers.
+    Id {
+        id: i32,
+        subject: String,
+    },
 }
 
 pub struct Encoder {
@@ -28,20 +32,20 @@ impl Encoder {
         message: Option<&str>,
     ) -> Result<Encoder, Error> {
         let registry = Registry(cluster);
-        let (id, subject, entry) = match choice {
-            SchemaChoice::Id(id) => (*id, "", registry.schema(SchemaKey::Id(*id), "").await?),
+        let (id, entry) = match choice {
+            SchemaChoice::Id { id, subject } => (*id, registry.schema(SchemaKey::Id(*id), subject).await?),
             SchemaChoice::LatestOf(subject) => {
                 let entry = registry
                     .version(subject, Version::Latest, Deleted::Hidden)
                     .await?;
-                (entry.id, subject.as_str(), entry)
+                (entry.id, entry)
             }
         };
         if message.is_some() && entry.format != schemas::Format::Protobuf {
             let why = format!("schema {id} is {}, and only Protobuf has messages", entry.format);
             return Err(Error::Usage(why));
         }
-        let (schema, _) = catalog::parse(registry, &entry, subject).await?;
+        let (schema, _) = catalog::parse(registry, &entry).await?;
         let message = message.map(str::to_owned);
         Ok(Encoder { id, schema, message })
     }

@@ -7,7 +7,7 @@ use schemas::Format;
 use schemas::frame::SchemaKey;
 use serde_json::{Value, json};
 
-use super::registry::{Registry, escaped};
+use super::registry::{Registry, RegistryError, escaped};
 use crate::Error;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,6 +25,9 @@ pub struct Reference {
 
 #[derive(Debug, Clone)]
 pub struct Entry {
+    /// A subject that has the schema, with its context, which the request may have left out. The context of the references is that of
+    /// this subject. Its name is empty if the answer has none.
+    pub subject: String,
     /// Zero in an answer by id or guid.
     pub version: i32,
     /// Zero in an answer by id or guid.
@@ -72,14 +75,47 @@ impl Registry<'_> {
         Ok(items(&self.get(&target).await?).iter().map(number).collect())
     }
 
-    /// Each context counts its own ids. `context` is `:.NAME:`, or empty for the default one.
-    pub(super) async fn schema(self, key: SchemaKey, context: &str) -> Result<Entry, Error> {
-        let target = match key {
-            SchemaKey::Id(_) if context.is_empty() => format!("/schemas/ids/{key}"),
-            SchemaKey::Id(_) => format!("/schemas/ids/{key}?subject={}", escaped(context)),
-            SchemaKey::Guid(_) => format!("/schemas/guids/{key}"),
-        };
-        Entry::of(&self.get(&target).await?)
+    /// Each context counts its own ids, and `hint` chooses among them. It is a context like `:.NAME:`, or a subject. The registry
+    /// takes the first context in which that subject has the id, and otherwise the default one.
+    pub(super) async fn schema(self, key: SchemaKey, hint: &str) -> Result<Entry, Error> {
+        if let SchemaKey::Id(id) = key {
+            return self.schema_by_id(id, hint).await;
+        }
+        let entry = Entry::of(&self.get(&format!("/schemas/guids/{key}")).await?)?;
+        if entry.references.is_empty() {
+            return Ok(entry);
+        }
+        // A guid is the same in all contexts, but its references are not.
+        let ids = self.get(&format!("/schemas/guids/{key}/ids")).await?;
+        for found in items(&ids) {
+            match self.schema_by_id(number(&found["id"]), hint).await {
+                Ok(own) if own.guid == entry.guid => {
+                    let (context, name) = split_context(&own.subject);
+                    if hint == context || hint == name {
+                        return Ok(own);
+                    }
+                }
+                Ok(_)
+                | Err(Error::Registry(RegistryError {
+                    status: 403 | 404, ..
+                })) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        self.schema_by_id(number(&ids[0]["id"]), &format!(":{}:", text(&ids[0]["context"])))
+            .await
+    }
+
+    async fn schema_by_id(self, id: i32, hint: &str) -> Result<Entry, Error> {
+        let mut entry = Entry::of(
+            &self
+                .get(&format!("/schemas/ids/{id}?subject={}", escaped(hint)))
+                .await?,
+        )?;
+        if entry.subject.is_empty() {
+            split_context(hint).0.clone_into(&mut entry.subject);
+        }
+        Ok(entry)
     }
 }
 
@@ -93,6 +129,7 @@ impl Entry {
             version: number(&reference["version"]),
         };
         Ok(Entry {
+            subject: text(&answer["subject"]).to_owned(),
             version: number(&answer["version"]),
             id: number(&answer["id"]),
             guid: answer["guid"].as_str().map(str::to_owned),
@@ -110,12 +147,17 @@ impl Reference {
 
     /// A subject without a context lies in the context of the subject that refers to it.
     pub fn subject_below(&self, parent: &str) -> String {
-        let context = parent.strip_prefix(":.").and_then(|rest| rest.split_once(':'));
-        match context {
-            Some((context, _)) if !self.subject.starts_with(":.") => format!(":.{context}:{}", self.subject),
-            _ => self.subject.clone(),
+        match self.subject.starts_with(":.") {
+            true => self.subject.clone(),
+            false => format!("{}{}", split_context(parent).0, self.subject),
         }
     }
+}
+
+/// The context of a subject, as `:.NAME:` or empty, and its name in that context.
+pub fn split_context(subject: &str) -> (&str, &str) {
+    let qualified = subject.strip_prefix(":.").and_then(|rest| rest.split_once(':'));
+    subject.split_at(subject.len() - qualified.map_or(subject, |(_, name)| name).len())
 }
 
 impl FromStr for Version {

@@ -25,7 +25,7 @@ pub use decoder::{Decoded, DecodedRecord, Decoder, Parts, Side};
 pub use delete::Delete;
 pub use diff::{Change, Diff, Differences};
 pub use encoder::{Encoder, SchemaChoice};
-pub use entry::{Entry, Reference, Version};
+pub use entry::{Entry, Reference, Version, split_context};
 pub use layout::schema_lines;
 pub use list::{List, Subject};
 pub use register::{Register, Registered};

@@ -5,12 +5,13 @@ use schemas::frame::SchemaKey;
 use serde_json::{Value, json};
 
 use super::entry::{Deleted, Entry, Reference, Version, items, number, text};
-use super::registry::Registry;
+use super::registry::{Registry, escaped};
 use crate::{Answer, Error, OPERAND, Parsed, request};
 
 request! {
     #[derive(Default)]
     pub struct Show: "schema show" -> Shown {
+        /// With an id, it selects the context.
         subject: Option<String> => OPERAND,
         /// `None`: the latest version.
         number: Option<Version> => OPERAND,
@@ -47,10 +48,10 @@ impl Show {
 
     async fn ask(&self, cluster: &Cluster) -> Result<Answer<Shown>, Error> {
         let registry = Registry(cluster);
-        if let Some(key) = &self.id {
-            return by_key(registry, key.value).await;
-        }
         let subject = self.subject.as_deref().unwrap_or_default();
+        if let Some(key) = &self.id {
+            return by_key(registry, key.value, subject).await;
+        }
         let deleted = if self.deleted {
             Deleted::Included
         } else {
@@ -79,20 +80,23 @@ impl Show {
     }
 }
 
-async fn by_key(registry: Registry<'_>, key: SchemaKey) -> Result<Answer<Shown>, Error> {
-    let entry = registry.schema(key, "").await?;
-    let id = match key {
-        SchemaKey::Id(id) => Some(id),
+async fn by_key(registry: Registry<'_>, key: SchemaKey, hint: &str) -> Result<Answer<Shown>, Error> {
+    let entry = registry.schema(key, hint).await?;
+    let (id, hint) = match key {
+        SchemaKey::Id(id) => (Some(id), escaped(hint)),
         SchemaKey::Guid(_) => {
-            // The route below takes the ids of the default context.
             let ids = registry.get(&format!("/schemas/guids/{key}/ids")).await?;
             let found = items(&ids).iter().find(|found| found["context"] == ".");
-            found.map(|found| number(&found["id"]))
+            (found.map(|found| number(&found["id"])), String::new())
         }
     };
     let mut json = to_json(&entry, id);
     json["subjects"] = match id {
-        Some(id) => registry.get(&format!("/schemas/ids/{id}/versions")).await?,
+        Some(id) => {
+            registry
+                .get(&format!("/schemas/ids/{id}/versions?subject={hint}"))
+                .await?
+        }
         None => json!([]),
     };
     let subject = |found: &Value| (text(&found["subject"]).to_owned(), number(&found["version"]));

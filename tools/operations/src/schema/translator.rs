@@ -13,7 +13,7 @@ use schemas::Schema;
 use schemas::frame::{self, SchemaKey};
 
 use super::catalog::{self, guarded};
-use super::entry::{Deleted, Version, items, number, text};
+use super::entry::{Deleted, Version, items, number, split_context, text};
 use super::export::{Exporter, Place};
 use super::registry::{Registry, escaped};
 use crate::Error;
@@ -257,7 +257,7 @@ impl<'a> Translator<'a> {
                     .from
                     .version(&place.subject, version, Deleted::Included)
                     .await?;
-                match catalog::parse(self.from, &entry, &place.subject).await {
+                match catalog::parse(self.from, &entry).await {
                     Ok((schema, _)) => Evidence::Decoding(Box::new(schema)),
                     Err(Error::Schema(_)) => Evidence::None,
                     Err(error) => return Err(error),
@@ -367,9 +367,7 @@ enum SubjectKind {
 
 /// The subject in which the destination's serializers look for the schema. The subjects of other topics get no versions.
 fn rename(subject: &str, part: Part, source: &str, destination: &str) -> (SubjectKind, String) {
-    let qualified = subject.strip_prefix(":.").and_then(|rest| rest.split_once(':'));
-    let name = qualified.map_or(subject, |(_, name)| name);
-    let context = &subject[..subject.len() - name.len()];
+    let (context, name) = split_context(subject);
     let (kind, last) = match name.rsplit_once('-') {
         Some((topic, last)) if last == part.word() && topic == source => (SubjectKind::Topic, last),
         Some((_, last)) if last == part.word() => (SubjectKind::OtherTopic, last),

@@ -103,7 +103,7 @@ pub fn whole(query: &Query, row: &Row, setting: Setting) -> Html {
                         span.muted {
                             (bytes(excerpt.size_bytes)) " · " (decoded.decoder().label())
                             @if !decoded.remark.is_empty() { ", " (decoded.remark) }
-                            @if let Some(by_schema) = &excerpt.by_schema { " · " (schema(by_schema)) }
+                            @if let Some(by_schema) = &excerpt.by_schema { " · " (schema(by_schema, &format!("{}-{name}", query.topic))) }
                         }
                         nav aria-label={ "Formats of the " (name) } {
                             @if can_decode && !is_by_schema { a href=(link("record").without(&choice)) { "by its schema" } }
@@ -181,9 +181,10 @@ pub fn json_link(query: &Query, row: &Row) -> Link {
     }
 }
 
-fn schema(by_schema: &BySchema) -> Html {
+/// The topic's subject tells the schema from those that have its id in other contexts.
+fn schema(by_schema: &BySchema, subject: &str) -> Html {
     html! {
-        a href=(Link::to("schema").with("id", &by_schema.id)) { "schema " (by_schema.id) }
+        a href=(Link::to("schema").with("id", &by_schema.id).with("subject", subject)) { "schema " (by_schema.id) }
         @if let Err(why) = &by_schema.json { " cannot decode it: " (html::name(why)) }
     }
 }

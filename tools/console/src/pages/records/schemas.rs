@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use client::Cluster;
 use engine::batch::Record;
-use operations::schema::{DecodedRecord, Decoder, Parts, Registry, Side};
+use operations::schema::{DecodedRecord, Decoder, Parts, Registry, Side, split_context};
 
 use super::read::ANSWER_BYTES_MAX;
 use crate::visit::Visit;
@@ -20,12 +20,13 @@ const DECODED_BYTES_MAX: usize = 4 << 20;
 pub struct Schemas {
     /// Connects when it is first asked. A lookup may wait at the broker, and the session's other pages must not wait behind it.
     cluster: Cluster,
+    topic: String,
     decoder: Decoder,
     waited: Cell<Duration>,
     subjects: Cell<Option<Subjects>>,
 }
 
-/// Whether a topic has the subjects TOPIC-key and TOPIC-value.
+/// Whether a topic has the subjects TOPIC-key and TOPIC-value, in any context.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Subjects {
     pub has_key: bool,
@@ -34,9 +35,10 @@ pub struct Subjects {
 
 impl Schemas {
     /// `None` if the registry is off.
-    pub fn of(visit: &Visit) -> Option<Schemas> {
+    pub fn of(visit: &Visit, topic: &str) -> Option<Schemas> {
         visit.has_registry.then(|| Schemas {
             cluster: visit.cluster.beside_with_limit(TIMEOUT, ANSWER_BYTES_MAX),
+            topic: topic.to_owned(),
             decoder: Decoder::new(Parts::All),
             waited: Cell::default(),
             subjects: Cell::default(),
@@ -50,31 +52,33 @@ impl Schemas {
     }
 
     /// Asks the registry once. Records are shown without it too, so a failure counts as no subject.
-    pub async fn subjects(&self, topic: &str) -> Subjects {
+    pub async fn subjects(&self) -> Subjects {
         if let Some(subjects) = self.subjects.get() {
             return subjects;
         }
+        let topic = &self.topic;
         let names = Registry(&self.cluster)
-            .subjects(&format!("{topic}-"))
+            .subjects(&format!(":*:{topic}-"))
             .await
             .unwrap_or_default();
+        let has = |name: String| names.iter().any(|subject| split_context(subject).1 == name);
         let subjects = Subjects {
-            has_key: names.contains(&format!("{topic}-key")),
-            has_value: names.contains(&format!("{topic}-value")),
+            has_key: has(format!("{topic}-key")),
+            has_value: has(format!("{topic}-value")),
         };
         self.subjects.set(Some(subjects));
         subjects
     }
 
     pub async fn load(&self, record: &Record<'_>) {
-        if self.decoder.is_ready(record)
+        if self.decoder.is_ready(&self.topic, record)
             || self.waited.get() >= TIMEOUT
             || self.decoder.failure_count() >= FAILURES_MAX
         {
             return;
         }
         let (began, failures) = (reactor::now(), self.decoder.failure_count());
-        self.decoder.load(&self.cluster, record).await;
+        self.decoder.load(&self.cluster, &self.topic, record).await;
         if self.decoder.failure_count() > failures {
             self.waited
                 .set(self.waited.get() + reactor::now().saturating_since(began));
@@ -84,20 +88,23 @@ impl Schemas {
     /// Whether the key or the value names a schema that the user may read.
     pub async fn has_schema_of(&self, record: &Record<'_>) -> bool {
         self.load(record).await;
-        self.decoder.knows_schema_of(record)
+        self.decoder.knows_schema_of(&self.topic, record)
     }
 
     /// Call [`Schemas::load`] first.
     pub fn decode(&self, record: &Record<'_>) -> DecodedRecord {
-        self.decoder.decode(&Record {
-            key: record.key.filter(|key| key.len() <= DECODED_BYTES_MAX),
-            value: record.value.filter(|value| value.len() <= DECODED_BYTES_MAX),
-            ..*record
-        })
+        self.decoder.decode(
+            &self.topic,
+            &Record {
+                key: record.key.filter(|key| key.len() <= DECODED_BYTES_MAX),
+                value: record.value.filter(|value| value.len() <= DECODED_BYTES_MAX),
+                ..*record
+            },
+        )
     }
 
     /// Call [`Schemas::load`] first.
     pub fn encode_like(&self, record: &Record<'_>, side: Side, json: &str) -> Result<Vec<u8>, String> {
-        self.decoder.encode_like(record, side, json)
+        self.decoder.encode_like(&self.topic, record, side, json)
     }
 }

@@ -70,6 +70,7 @@ pub async fn of_id(visit: &Visit) -> Outcome {
     let id = visit.query.required("id")?;
     let command = Show {
         id: Some(parsed("--id <ID>", id, parse_key)?),
+        subject: visit.query.get("subject").map(str::to_owned),
         ..Show::default()
     };
     let Answer {
@@ -91,7 +92,7 @@ fn content(shown: &Shown, mut facts: Vec<(&str, Html)>) -> Html {
     let references = &entry.references;
     if !references.is_empty() {
         let list = html! {
-            @for to in references { div { code { (html::name(&to.name)) } ": " (version_link(&to.subject, to.version)) } }
+            @for to in references { div { code { (html::name(&to.name)) } ": " (version_link(&to.subject_below(&entry.subject), to.version)) } }
         };
         facts.push(("References", list));
     }

@@ -39,7 +39,7 @@ impl<'a> Sieve<'a> {
     }
 
     async fn needs(&self, schemas: &Schemas, batch: &Batch<'_>, records: &[u8]) -> bool {
-        let subjects = schemas.subjects(&self.query.topic).await;
+        let subjects = schemas.subjects().await;
         if subjects.has_key || (subjects.has_value && self.reads_values) {
             return true;
         }
