@@ -4,20 +4,22 @@
 //! |---|---|
 //! | JSON with its own spaces and lines | the same tokens with any white space between them |
 //! | control characters as `\n` or `\u{1b}` | those characters |
+//! | `Zoë` in a field's column | that text with JSON's escapes, such as `Zo\u00eb` |
 //! | binary data as `00 ff` | those bytes, in binary data |
 //!
-//! Most texts can be none of these, and cost one pass of `memchr` over a batch.
+//! Most texts can be none of these, and cost two passes of `memchr` over a batch: for the text, and for a backslash.
 
 use std::ops::Range;
 
 use types::LeanSort;
 
 use super::escape::{hex, is_likely_text, parse_hex, unescape};
+use super::json_escapes::JsonEscapes;
 use super::json_path::is_container;
 use super::needle::{Case, Needle};
 
-/// Behind this many bytes of a value, white space must be as it was typed. The search copies them.
-const COMPACTED_BYTES_MAX: usize = 4 << 20;
+/// Behind this many bytes of a value, white space and escapes must be as they were typed. The search copies them.
+const COPIED_BYTES_MAX: usize = 4 << 20;
 /// Each piece costs a pass over a batch.
 const PIECES_MAX: usize = 3;
 const PUNCTUATION: &[u8] = b"{}[],:";
@@ -34,6 +36,7 @@ pub struct TextSearch {
     /// The longest parts of the text between white space and punctuation. Every layout of the JSON has them.
     pieces: Vec<Needle>,
     binary: Option<Needle>,
+    escapes: JsonEscapes,
 }
 
 impl TextSearch {
@@ -44,6 +47,7 @@ impl TextSearch {
             compacted: Vec::new(),
             pieces: Vec::new(),
             binary: None,
+            escapes: JsonEscapes::default(),
         }
     }
 
@@ -63,6 +67,7 @@ impl TextSearch {
             compacted: compacted.iter().flatten().map(|bytes| needle(bytes)).collect(),
             pieces: pieces.into_iter().take(PIECES_MAX).map(needle).collect(),
             binary: binary.map(|bytes| Needle::new(&bytes, Case::Match)),
+            escapes: JsonEscapes::of(&literals.concat(), case),
         }
     }
 
@@ -85,20 +90,21 @@ impl TextSearch {
 
     pub(super) fn is_all_of(&self, bytes: &[u8]) -> bool {
         let json = bytes.trim_ascii();
+        let is_json = is_container(json) || json.starts_with(b"\"");
         self.literals
             .iter()
             .chain(&self.binary)
             .any(|needle| needle.bytes() == bytes)
-            || (json.len() <= COMPACTED_BYTES_MAX && self.find_in_json(json) == Some(0..json.len()))
+            || (is_json && self.find(json) == Some(0..json.len()))
     }
 
     /// False if no key, value or header among these bytes can have the text. It parses nothing.
     pub fn may_be_in(&self, bytes: &[u8]) -> bool {
         let mut needles = self.literals.iter().chain(&self.binary);
-        needles.any(|needle| needle.is_in(bytes)) || self.may_be_in_json(bytes)
+        needles.any(|needle| needle.is_in(bytes)) || self.has_pieces(bytes) || self.escapes.may_be_in(bytes)
     }
 
-    fn may_be_in_json(&self, bytes: &[u8]) -> bool {
+    fn has_pieces(&self, bytes: &[u8]) -> bool {
         !self.compacted.is_empty() && self.pieces.iter().all(|piece| piece.is_in(bytes))
     }
 
@@ -113,18 +119,30 @@ impl TextSearch {
 
     /// Where the text occurs in one key, value or header. Hexadecimal digits do not count.
     pub fn find(&self, bytes: &[u8]) -> Option<Range<usize>> {
-        let literal = self.literals.iter().find_map(|needle| needle.find(bytes));
-        literal.or_else(|| self.find_in_json(&bytes[..bytes.len().min(COMPACTED_BYTES_MAX)]))
+        let literal = |bytes: &[u8]| self.literals.iter().find_map(|needle| needle.find(bytes));
+        let start = &bytes[..bytes.len().min(COPIED_BYTES_MAX)];
+        literal(bytes)
+            .or_else(|| self.escapes.find(start, &literal))
+            .or_else(|| self.find_in_json(start))
     }
 
     fn find_in_json(&self, json: &[u8]) -> Option<Range<usize>> {
-        if !is_container(json) || !self.may_be_in_json(json) {
+        let has_escaped_pieces = || {
+            self.escapes
+                .resolve(json)
+                .is_some_and(|json| self.has_pieces(&json))
+        };
+        if self.compacted.is_empty()
+            || !is_container(json)
+            || !(self.has_pieces(json) || has_escaped_pieces())
+        {
             return None;
         }
         let kept = || compact(json, Place::BetweenTokens);
         let mut bytes = Vec::with_capacity(json.len());
         bytes.extend(kept().map(|kept| kept.byte));
-        let found = self.compacted.iter().find_map(|needle| needle.find(&bytes))?;
+        let search = |bytes: &[u8]| self.compacted.iter().find_map(|needle| needle.find(bytes));
+        let found = search(&bytes).or_else(|| self.escapes.find(&bytes, &search))?;
         let mut positions = kept().take(found.end).skip(found.start).map(|kept| kept.at);
         let first = positions.next()?;
         Some(first..positions.last().unwrap_or(first) + 1)
@@ -259,6 +277,9 @@ mod tests {
             (r#"{"id": 7}"#, r#"[{"id":7}]"#, false),
             (r#"{"id": "a b"}"#, r#"{"id":"ab"}"#, false),
             ("61", "a", false),
+            (r#"{"name": "Zoë"}"#, r#"{"name":"Zo\u00eb"}"#, true),
+            (r#""Zoë""#, r#""Zo\u00eb""#, true),
+            ("a/b", r"a\/b", false),
         ] {
             let search = TextSearch::of_key(text);
             assert_eq!(search.is_all_of(stored.as_bytes()), is_found, "{text}");
@@ -283,6 +304,39 @@ mod tests {
     fn escapes_and_hexadecimal_digits_find_their_bytes() {
         assert!(finds(r"a\r\n\u{1b}[2J\x", b"a\r\n\x1b[2J\\x") && finds(r"C:\new", br"c:\new"));
         assert!(finds("ad BE ef", b"\xde\xad\xbe\xef") && !finds("61 62", b"ab"));
+    }
+
+    /// Breaks in production: a search for a customer's name finds none of the records that Python has written.
+    #[test]
+    fn a_text_is_found_behind_the_escapes_of_json() {
+        for (text, escaped) in [
+            ("zoË", r"Zo\u00eb"),
+            ("οδος", r"\u039F\u0394\u039F\u03A3"),
+            ("😀!", r"\ud83d\ude00!"),
+            ("R&D <a>", r"R\u0026D \u003ca\u003e"),
+            ("https://a/ë", r"https:\/\/a\/\u00eb"),
+            (r#"say "hi""#, r#"say \"hi\""#),
+            (r"\\host\new", r"\\\\host\\new"),
+            (r"ë\në", r"\u00eb\n\u00eb"),
+            (r#"ë", "b": "ë"#, r#"\u00eb","b":"\u00eb"#),
+        ] {
+            let stored = format!(r#"{{"first":"\u00eb\u00e9\\","a":"{escaped}"}}"#);
+            assert!(finds(text, stored.as_bytes()), "{text}");
+            let found = TextSearch::as_shown(text, Case::Ignore).find(stored.as_bytes());
+            assert_eq!(found.map(|at| &stored[at]), Some(escaped));
+        }
+        for stored in [r"Zo\\u00eb", r"Zo\u00e9", r"Zo\u00e", r"Zo\ud83d\u00eb", r"Zo\"] {
+            assert!(!finds("Zoë", stored.as_bytes()), "{stored}");
+        }
+        assert!(!TextSearch::as_shown("Zoë", Case::Match).is_in(br"Zo\u00cb", None));
+        assert!(!TextSearch::exact("Zoë").is_in(br"Zo\u00eb", None));
+    }
+
+    /// Breaks in production: every search of a topic with escapes parses all its records.
+    #[test]
+    fn escapes_of_other_characters_do_not_open_a_batch() {
+        let search = TextSearch::as_shown("order-4711", Case::Ignore);
+        assert!(!search.may_be_in(br#"{"note":"Zo\u00eb \"\u041c\"\n\/"}"#));
     }
 
     /// Breaks in production: a search for an id, a time or an address parses every record.
