@@ -1,5 +1,6 @@
 """`ringlog produce`: the same records as kcat writes, and refusals that tell where to continue."""
 
+import json
 import subprocess
 import tempfile
 from pathlib import Path
@@ -94,6 +95,21 @@ def formats(t, tools):
         assert tools.content("unfit", form="%s") == {0: [b"a", b"a"], 1: [b"b", b"b"]}
 
 
+def misreadings(t, tools, folder):
+    with t.case("input that would be cut at the wrong place, or lose its meaning, writes nothing"):
+        tools.create("misread")
+        record = {"key": "k", "value": "v"}
+        (folder / "records.jsonl").write_text(f"{json.dumps(record)}\n" * 2)
+        for flags, given, why in [(["-K,"], '"Smith, Ann",12', "inside quotes"), (["-f", "%k,%v"], '"Smith, Ann",12', "inside quotes"),
+                                  (["-K:"], '{"id":7}', "inside quotes"), (["--json"], json.dumps(record, indent=2), "jq -c"),
+                                  (["--json"], json.dumps([record]), "array of records"),
+                                  (["--json", folder / "records.jsonl"], "", "standard input")]:
+            assert why in tools.refusal("produce", "misread", *flags, input=given.encode()), flags
+        assert "NAME=VALUE" in tools.refusal("produce", "misread", "-H", "trace:7", code=2)
+        tools.ringlog("produce", "misread", "-K;", input=b'"Smith, Ann";"a;b"\n')
+        assert tools.content("misread", form="%k|%s") == {0: [b'"Smith, Ann"|"a;b"']}
+
+
 def refusals(t, tools):
     with t.case("a refusal names the line, the setting and the number of written records"):
         tools.create("narrow", 1, "max.message.bytes=1000")
@@ -138,6 +154,7 @@ def run(t, tools):
     with tempfile.TemporaryDirectory() as folder:
         partitioners(t, tools, Path(folder))
         files(t, tools, Path(folder))
+        misreadings(t, tools, Path(folder))
     formats(t, tools)
     refusals(t, tools)
     large(t, tools)

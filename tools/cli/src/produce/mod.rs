@@ -24,7 +24,7 @@ use futures_util::future::{Either, select};
 use operations::records::{Header, tombstone_warning};
 
 use self::encoding::{Encoding, EncodingFlags};
-use self::form::{Entry, Form};
+use self::form::{Entry, Form, resembles_record};
 use self::lines::{BYTE_ORDER_MARK, Chunk, Lines, is_blank};
 use self::pending::{Collected, Pending};
 use self::sender::{Sender, Stopped};
@@ -61,15 +61,16 @@ pub struct Produce {
     /// The key of each record that has none of its own. Takes the escapes of -K.
     #[arg(long, short, value_name = "KEY", value_parser = parse_escaped)]
     key: Option<Unescaped>,
-    /// The text before the first separator of a line is the record's key. With this option, lines are always
-    /// text, even with --json. \t, \r, \\ and \xNN are escapes.
+    /// The text before the first separator of a line is the record's key. A separator inside the quotes or brackets with which
+    /// the line begins is an error. With this option, lines are always text, even with --json.
+    /// \t, \r, \\ and \xNN are escapes.
     #[arg(long, short = 'K', value_name = "TEXT", value_parser = parse_escaped)]
     key_separator: Option<Unescaped>,
     #[arg(long, short, value_name = "FORMAT", conflicts_with = "key_separator", value_parser = Template::parse, help = HELP_OF_FORMAT)]
     format: Option<Template>,
     /// Add this header to each record; may be repeated. Without `=`, its value is null.
-    #[arg(long = "header", short = 'H', value_name = "KEY=VALUE")]
-    headers: Vec<String>,
+    #[arg(long = "header", short = 'H', value_name = "KEY=VALUE", value_parser = |pair: &str| Header::from_pair(pair.as_bytes()))]
+    headers: Vec<Header>,
     /// Write empty values and empty keys as null. In a compacted topic, a null value deletes its key.
     #[arg(long, short = 'Z')]
     tombstones: bool,
@@ -112,7 +113,7 @@ pub struct Produce {
 }
 
 const HELP_OF_JSON: &str = "Read records as `consume --json` prints them, if the first line that is not blank is one (only \
-    `value` must be there), and text otherwise. Print the number of records as JSON";
+    `value` must be there), and text otherwise. JSON needs one document on each line. Print the number of records as JSON";
 
 const HELP_OF_FORMAT: &str = "Read each line like this, even with --json: %k key, %v or %s value, %h headers (a=1,b=2), %p partition, \
     %T or %d timestamp, %% a percent sign; %t and %o are skipped. %k{hex}, %v{base64} and %T{iso} change the notation. Takes the \
@@ -303,6 +304,16 @@ impl Produce {
             let content = files::read(path).await?;
             let value = match encoding.is_some_and(Encoding::has_value) {
                 true => content.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&content),
+                false
+                    if self.target.json
+                        && content
+                            .split(|byte| *byte == b'\n')
+                            .next()
+                            .is_some_and(resembles_record) =>
+                {
+                    let why = "it has records: pass it as standard input, or leave out --json to write it as one value";
+                    return Err(CliError::Usage(why.to_owned()));
+                }
                 false => &content,
             };
             let entry = self
@@ -386,8 +397,7 @@ impl Produce {
         if let (None, Some(key)) = (&entry.key, &self.key) {
             entry.key = Some(Cow::Owned(key.0.clone()));
         }
-        let headers = self.headers.iter().map(|pair| Header::from_pair(pair.as_bytes()));
-        entry.headers.extend(headers);
+        entry.headers.extend_from_slice(&self.headers);
         Ok(entry)
     }
 
@@ -407,6 +417,8 @@ impl Produce {
             ));
         }
         let first_line = lines.peek().await?.unwrap_or_default();
+        Form::require_json_lines(&first_line)
+            .map_err(|why| CliError::Usage(format!("{why}; to write the lines as text, leave out --json")))?;
         match encoding {
             Some(_) if Encoding::is_record(&first_line) => return Ok(Form::Json),
             Some(_) => return Ok(Form::Text(None)),

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use operations::records::Header;
 
-use super::form::{Entry, split_at};
+use super::form::{Entry, require_closed, split_at};
 use crate::format::{Encoding, Field, Format, Piece};
 use crate::output::time;
 
@@ -59,7 +59,11 @@ impl Template {
                             line.strip_suffix(&text[..]).ok_or_else(|| missing(text))?,
                             &line[..0],
                         ),
-                        (Some(Piece::Text(text)), _) => split_at(line, text).ok_or_else(|| missing(text))?,
+                        (Some(Piece::Text(text)), _) => {
+                            let (found, rest) = split_at(line, text).ok_or_else(|| missing(text))?;
+                            require_closed(found)?;
+                            (found, rest)
+                        }
                         _ => (line, &line[..0]),
                     };
                     set(&mut entry, *field, found)?;
@@ -96,10 +100,17 @@ fn set<'a>(entry: &mut Entry<'a>, field: Field, found: &'a [u8]) -> Result<(), S
                 Some(time::parse(text()).ok_or("the time is not like 2026-01-31T12:00:00Z")?);
         }
         Field::Headers => {
-            let headers = found
+            let mut pairs = found
                 .split(|byte| *byte == b',')
-                .filter(|header| !header.is_empty());
-            entry.headers.extend(headers.map(Header::from_pair));
+                .filter(|pair| !pair.is_empty())
+                .peekable();
+            while let Some(pair) = pairs.next() {
+                let header = Header::from_pair(pair)?;
+                if pairs.peek().is_some() {
+                    require_closed(header.of_record().value.unwrap_or_default())?;
+                }
+                entry.headers.push(header);
+            }
         }
         // Topic and offset are skipped, so that a format of `consume` reads its output back.
         Field::Topic | Field::Offset | Field::KeyLength | Field::ValueLength | Field::BinaryValueLength => {}
@@ -120,7 +131,10 @@ mod tests {
         assert_eq!(entry.value.as_deref(), Some(&b"x>\t<y"[..]));
         assert_eq!(
             entry.headers,
-            [Header::from_pair(b"a=1"), Header::from_pair(b"b")]
+            [
+                Header::new(b"a".into(), Some(b"1".into())),
+                Header::new(b"b".into(), None)
+            ]
         );
         for wrong in [
             "",
@@ -129,9 +143,17 @@ mod tests {
             "[2 17 ] 0\t<x>",
             "[2 17 ] 00 <x>",
             "[2 17 ] 00\t<x>!",
+            "[2 17 a:1] 00\t<x>",
+            "[2 17 a=\"1,2\"] 00\t<x>",
         ] {
             assert!(template.read(wrong.as_bytes()).is_err(), "{wrong}");
         }
+        assert!(
+            Template::parse("%k,%v")
+                .unwrap()
+                .read(br#""Smith, Ann",12"#)
+                .is_err()
+        );
     }
 
     #[test]

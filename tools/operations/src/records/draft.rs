@@ -59,17 +59,19 @@ pub fn header_lines(record: &Record<'_>) -> String {
         let name = escape(header.key).replace('=', r"\x3d");
         match header.value {
             Some(value) => format!("{name}={}", escape(value)),
-            None => name,
+            None => name.replace(':', r"\x3a"),
         }
     });
     Vec::from_iter(lines).join("\n")
 }
 
 /// Parses the text that [`header_lines`] writes.
-pub fn parse_header_lines(text: &str) -> Vec<Header> {
-    let header = |line: &str| match line.split_once('=') {
-        Some((name, value)) => Header::new(unescape(name), Some(unescape(value))),
-        None => Header::new(unescape(line), None),
+pub fn parse_header_lines(text: &str) -> Result<Vec<Header>, String> {
+    let header = |line: &str| {
+        let typed = Header::from_pair(line.as_bytes())?;
+        let typed = typed.of_record();
+        let unescaped = |bytes: &[u8]| unescape(&String::from_utf8_lossy(bytes));
+        Ok(Header::new(unescaped(typed.key), typed.value.map(unescaped)))
     };
     text.lines().filter(|line| !line.is_empty()).map(header).collect()
 }
@@ -100,14 +102,16 @@ mod tests {
         let headers = [
             header(&b"a=b"[..], Some(&b"c=\\n\n"[..])),
             header(&all, None),
+            header(b"a:b", None),
             header(b"", Some(b"")),
         ];
         let mut batch = BatchBuilder::new(Offset(0));
         batch.append_with_headers(Timestamp(0), None, None, &headers);
         let bytes = batch.build().unwrap();
         for record in &Batch::only(&bytes).unwrap().records(1000).unwrap() {
-            let read = parse_header_lines(&header_lines(&record.unwrap()));
+            let read = parse_header_lines(&header_lines(&record.unwrap())).unwrap();
             assert_eq!(Vec::from_iter(read.iter().map(Header::of_record)), headers);
         }
+        assert!(parse_header_lines("a=1\ntrace: 7").is_err());
     }
 }

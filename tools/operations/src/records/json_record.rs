@@ -35,12 +35,16 @@ impl Header {
     }
 
     /// Reads `KEY=VALUE`. Without `=`, the value is null, as in kcat.
-    pub fn from_pair(pair: &[u8]) -> Header {
+    ///
+    /// # Errors
+    /// `KEY:VALUE`, as curl, rpk and Kafka's console producer write a header, would become a name without a value.
+    pub fn from_pair(pair: &[u8]) -> Result<Header, String> {
         let mut parts = pair.splitn(2, |byte| *byte == b'=').map(<[u8]>::to_vec);
-        Header {
-            key: parts.next().unwrap_or_default(),
-            value: parts.next(),
+        let (key, value) = (parts.next().unwrap_or_default(), parts.next());
+        if value.is_none() && key.contains(&b':') {
+            return Err("a header is NAME=VALUE, not NAME:VALUE".to_owned());
         }
+        Ok(Header { key, value })
     }
 
     pub fn of_record(&self) -> RecordHeader<'_> {

@@ -134,16 +134,19 @@ fn line(form: &Fields) -> Result<Value, Failure> {
         return Err(Failure::usage("a tombstone has no value: clear one of the two"));
     }
     let mut line = json!({"key": form.get("key"), "value": (!form.has("tombstone")).then(|| text("value"))});
-    let header = |pair: &str| match pair.split_once('=') {
-        Some((key, value)) => json!({"key": key, "value": value}),
-        None => json!({"key": pair, "value": null}),
+    let header = |pair: &str| {
+        let header = Header::from_pair(pair.as_bytes()).map_err(Failure::usage)?;
+        let header = header.of_record();
+        Ok(
+            json!({"key": String::from_utf8_lossy(header.key), "value": header.value.map(String::from_utf8_lossy)}),
+        )
     };
     if form.has("headers") {
         line["headers"] = text("headers")
             .lines()
             .filter(|pair| !pair.is_empty())
             .map(header)
-            .collect();
+            .collect::<Result<Value, Failure>>()?;
     }
     Ok(line)
 }

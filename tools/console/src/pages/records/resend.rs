@@ -127,7 +127,7 @@ pub async fn write(visit: &Visit) -> Outcome {
             key: edited(visit, &address, record, Side::Key, key)?,
             value: edited(visit, &address, record, Side::Value, value)?,
             headers: match typed(&visit.form, "headers").filter(|text| *text != header_lines(record)) {
-                Some(text) => parse_header_lines(&text),
+                Some(text) => parse_header_lines(&text).map_err(Failure::usage)?,
                 None => unchanged().collect(),
             },
             ..JsonRecord::default()
