@@ -9,6 +9,23 @@ pub fn line(text: &str) -> Cow<'_, str> {
     escaped(text, is_unsafe, as_in_rust)
 }
 
+/// Like [`line()`], and also escapes the blanks at both ends. With those, a name would look like its twin without them.
+pub fn name(text: &str) -> Cow<'_, str> {
+    let (rest, inner) = (text.trim_start_matches(is_blank), text.trim_matches(is_blank));
+    if inner.len() == text.len() {
+        return line(text);
+    }
+    let shown = |blanks: &str| {
+        let escape = |blank: char| match blank {
+            ' ' => blank.escape_unicode().to_string(),
+            _ => as_in_rust(blank),
+        };
+        String::from_iter(blanks.chars().map(escape))
+    };
+    let (leading, trailing) = (&text[..text.len() - rest.len()], &rest[inner.len()..]);
+    Cow::Owned(format!("{}{}{}", shown(leading), line(inner), shown(trailing)))
+}
+
 /// Like [`line()`], but keeps line feeds and tabs.
 pub fn lines(text: &str) -> Cow<'_, str> {
     let is_escaped = |character| is_unsafe(character) && !matches!(character, '\n' | '\t');
@@ -25,6 +42,11 @@ pub fn json(text: &str) -> Cow<'_, str> {
 /// Control characters, Unicode's line separators, and the characters that reverse the direction of the text behind them.
 fn is_unsafe(character: char) -> bool {
     character.is_control() || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// Unicode's spaces, and the characters without a width that come along with pasted text.
+fn is_blank(character: char) -> bool {
+    character.is_whitespace() || matches!(character, '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}')
 }
 
 fn as_in_rust(character: char) -> String {
@@ -57,5 +79,19 @@ mod tests {
         assert_eq!(lines("a\r\n\t\u{1b}"), "a\\r\n\t\\u{1b}");
         assert_eq!(json("\"\\n\u{7f}\u{9b}\u{202e}é\""), r#""\n\u007f\u009b\u202eé""#);
         assert!(matches!(line("größe 注文 \u{1f600}"), Cow::Borrowed(_)));
+    }
+
+    /// Breaks in production: an operator deletes the user `billing`, and has meant the one with a blank.
+    #[test]
+    fn a_name_differs_from_its_twin_without_blanks() {
+        for (text, shown) in [
+            ("a b", "a b"),
+            ("", ""),
+            (" ", r"\u{20}"),
+            ("billing ", r"billing\u{20}"),
+            ("\u{feff} a\nb\u{a0}\n", r"\u{feff}\u{20}a\nb\u{a0}\n"),
+        ] {
+            assert_eq!(name(text), shown);
+        }
     }
 }

@@ -29,15 +29,30 @@ pub enum Error {
         total: usize,
         first: Box<AskError>,
     },
+    /// A change of several things has failed after some of them. `done` names those.
+    #[error("{cause}; before that, {done}")]
+    Partly { done: String, cause: Box<AskError> },
 }
 
 impl Error {
+    /// A failure after these steps, of which there may be none.
+    pub(crate) fn after(done: &[String], cause: AskError) -> Error {
+        match done.is_empty() {
+            true => cause.into(),
+            false => Error::Partly {
+                done: format!("it {}", done.join(", and ")),
+                cause: cause.into(),
+            },
+        }
+    }
+
     /// The names are listed in docs/reference/commands.md.
     pub fn cause(&self) -> Cause {
         Cause::named(match self {
             Error::Ask(AskError::NoRegistry(_)) => "NO_SCHEMA_REGISTRY",
             Error::Ask(error) => return error.cause(),
             Error::Partitions { first, .. } => return first.cause(),
+            Error::Partly { cause, .. } => return cause.cause(),
             Error::Usage(_) => "USAGE",
             Error::Declined => "DECLINED",
             Error::Confirmation(_) => "CANNOT_READ",

@@ -28,11 +28,13 @@ mod table;
 pub mod time;
 pub mod topic;
 pub mod transaction;
+mod typed_time;
 pub mod units;
 pub mod user;
 
 pub use command_line::{CommandLine, Quoted};
 pub use error::Error;
+use operation::if_shown;
 pub use operation::{Answer, Context, Operation, listed};
 pub use request::{Always, Choice, Input, Parsed};
 use request::{Argument, FLATTEN, OPERAND, choice, request};

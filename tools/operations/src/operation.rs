@@ -3,9 +3,10 @@
 use std::fmt::Display;
 use std::ops::Deref;
 
-use client::Cluster;
+use client::{AskError, Cluster};
 use futures_util::future::LocalBoxFuture;
 use serde_json::Value;
+use types::printable;
 
 use crate::{Error, Table};
 
@@ -75,10 +76,23 @@ impl Deref for Context<'_> {
     }
 }
 
+/// The answer to a look at the state before a change. `None`: the cluster refuses to show it, and the change will get its own verdict.
+pub(crate) fn if_shown<T>(answer: Result<T, AskError>) -> Result<Option<T>, AskError> {
+    match answer {
+        Err(AskError::Refused { .. }) => Ok(None),
+        answer => answer.map(Some),
+    }
+}
+
 /// Names for a confirmation: `topic a`, `topics a, b`, or the number and the first names of many.
 pub fn listed(kind: &str, names: &[impl AsRef<str>]) -> String {
     const SHOWN: usize = 10;
-    let first: Vec<&str> = names.iter().take(SHOWN).map(AsRef::as_ref).collect();
+    let first = Vec::from_iter(
+        names
+            .iter()
+            .take(SHOWN)
+            .map(|name| printable::name(name.as_ref())),
+    );
     match names.len() {
         1 => format!("{kind} {}", first[0]),
         ..=SHOWN => format!("{kind}s {}", first.join(", ")),

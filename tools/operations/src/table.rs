@@ -128,7 +128,7 @@ fn text(cell: &Value) -> String {
     match cell {
         Value::Null => "-".to_owned(),
         // A line break would end the row, and escapes count for the width of the column.
-        Value::String(text) => printable::line(text).into_owned(),
+        Value::String(text) => printable::name(text).into_owned(),
         Value::Array(cells) if cells.is_empty() => "-".to_owned(),
         Value::Array(cells) => cells.iter().map(text).collect::<Vec<_>>().join(","),
         other => other.to_string(),
@@ -186,5 +186,7 @@ mod tests {
         table.row([json!("bye\n\u{1b}[2J é")]);
         assert_eq!(table.to_string(), "REASON\nbye\\n\\u{1b}[2J é");
         assert_eq!(table.to_json(), json!([{"reason": "bye\n\u{1b}[2J é"}]));
+        table.row([json!("bye ")]);
+        assert_eq!(table.lines(Medium::Pipe)[2], r"bye\u{20}");
     }
 }

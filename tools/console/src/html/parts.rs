@@ -28,9 +28,10 @@ impl Tone {
     }
 }
 
-/// A name that a user has chosen. Control characters and those that reverse the text show as escapes.
+/// A name that a user has chosen. Control characters and those that reverse the text show as escapes, and so do blanks
+/// at its ends.
 pub fn name(text: &str) -> Html {
-    html! { (printable::line(text)) }
+    html! { (printable::name(text)) }
 }
 
 /// Like [`name`], and keeps line feeds.
@@ -40,7 +41,7 @@ pub fn paragraphs(text: &str) -> Html {
 
 /// Like [`name`], for a text that has its commands between backticks.
 pub fn advice(text: &str) -> Html {
-    html! { @for (at, part) in text.split('`').enumerate() { @if at % 2 == 1 { code { (name(part)) } } @else { (name(part)) } } }
+    html! { @for (at, part) in text.split('`').enumerate() { @if at % 2 == 1 { code { (name(part)) } } @else { (printable::line(part)) } } }
 }
 
 pub fn link(to: &Link, text: &str) -> Html {
@@ -59,7 +60,11 @@ pub fn optional(value: Option<impl Display>) -> Html {
 
 /// Values as they are, with commas between them.
 pub fn listed(values: impl IntoIterator<Item: Display>) -> Html {
-    let texts = Vec::from_iter(values.into_iter().map(|value| value.to_string()));
+    let texts = Vec::from_iter(
+        values
+            .into_iter()
+            .map(|value| printable::name(&value.to_string()).into_owned()),
+    );
     if texts.is_empty() {
         none()
     } else {

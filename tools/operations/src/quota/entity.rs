@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 
+use types::printable;
+
 use crate::{Argument, CommandLine};
 
 pub const USER: &str = "user";
@@ -65,7 +67,8 @@ impl fmt::Display for Entity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, (kind, name)) in self.0.iter().enumerate() {
             let separator = if index == 0 { "" } else { ", " };
-            write!(f, "{separator}{kind} {}", name.as_deref().unwrap_or(DEFAULT))?;
+            let name = printable::name(name.as_deref().unwrap_or(DEFAULT));
+            write!(f, "{separator}{kind} {name}")?;
         }
         Ok(())
     }
