@@ -147,6 +147,7 @@ def faults(t, cluster):
             assert expected.items() <= found.items(), f"broker {node.id} lacks {sorted(expected.items() - found.items())[:5]}"
 
     with t.case("a deleted topic empties all copies, and the next write creates it again"):
+        Shell(cluster.bootstrap).text(f"config set --topic {TOPIC} ringlog.delete.protection=false")
         Shell(cluster.bootstrap).text(f"topic delete {TOPIC}")
         for node in cluster.nodes:
             wait_until(lambda node=node: node.registry.call("GET", "/schemas/ids/1").status == 404, "the copy to be empty")

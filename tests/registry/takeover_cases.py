@@ -125,6 +125,8 @@ def unfit_topics(t, broker):
         for words in [f"config set --topic {TOPIC} cleanup.policy=delete", f"config set --topic {TOPIC} cleanup.policy=compact,delete",
                       f"config unset --topic {TOPIC} cleanup.policy", f"topic add-partitions {TOPIC} 2"]:
             assert "schema registry" in shell.refused(words)
+        assert "schema registry" in shell.refused(f"topic delete {TOPIC}")
+        shell.text(f"config set --topic {TOPIC} ringlog.delete.protection=false")
         shell.text(f"topic delete {TOPIC}")
         for words in ["--partitions 1", "--partitions 2 -c cleanup.policy=compact"]:
             assert "schema registry" in shell.refused(f"topic create {TOPIC} {words}")

@@ -3,7 +3,7 @@
 use super::balance::{BalanceMode, BalanceSettings};
 use super::broker::BrokerConfig;
 use super::broker_dynamic::{self, BrokerDynamic};
-use super::deletion::DeletionConfig;
+use super::deletion::{DELETE_PROTECTION, DeletionConfig};
 use super::election::ElectionConfig;
 use super::error::ConfigError;
 use super::group::GroupConfig;
@@ -79,8 +79,12 @@ impl<'a> ConfigView<'a> {
         let reader = Reader::of(Owner::Topic, self.layers, overrides);
         let remote = self.remote(&reader);
         DeletionConfig {
-            is_protected: reader.boolean("ringlog.delete.protection"),
+            is_protected: reader.boolean(DELETE_PROTECTION),
             cleanup_policy: CleanupPolicy::read(&reader, &remote),
+            retention_ms: reader.limit("retention.ms"),
+            retention_bytes: reader.limit("retention.bytes"),
+            is_tiered: remote.is_tiered,
+            is_uploaded: reader.boolean(REMOTE_STORAGE_ENABLE) || wants_backup(&reader),
             restored: remote.restored,
         }
     }

@@ -7,6 +7,7 @@ use api::Api;
 use api::handling::by_partition::{self, AnsweredBy};
 use api::request::{Call, Outcome};
 use audit::Change;
+use config::DELETE_PROTECTION;
 use engine::log::DeleteRecordsError;
 use kafka_protocol::messages::delete_records_request::DeleteRecordsPartition;
 use kafka_protocol::messages::delete_records_response::{
@@ -14,7 +15,8 @@ use kafka_protocol::messages::delete_records_response::{
 };
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use metadata::controller::InternalTopic;
-use shard::Shard;
+use metadata::image::ConfigResource;
+use shard::{Shard, topic_config};
 use types::{AclOperation, Offset, ResourceType};
 use types::{ErrorCode, TopicIdPartition};
 
@@ -77,6 +79,15 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     call.reply(&DeleteRecordsResponse::default().with_topics(topics.collect()))
 }
 
+/// Kafka Streams trims its repartition topics with this request, and they have no retention. They would fill the disks if they inherited
+/// the protection.
+fn is_protected(shard: &Shard, topic: &str) -> bool {
+    let image = shard.image();
+    let own = topic_config::overrides(&image, &ConfigResource::topic(topic));
+    topic_config::view(&shard.node, &image).deletion(own).is_protected
+        && (own.contains_key(DELETE_PROTECTION) || !topic.ends_with("-repartition"))
+}
+
 /// Waits until the new log start is on the disk of every live replica (KIP-107). Otherwise a replica could serve the
 /// records again, after a crash or as the next leader.
 async fn delete_before(
@@ -90,7 +101,11 @@ async fn delete_before(
     }
     let policy = partition.config().cleanup_policy;
     let holds_schemas = shard.node.registry.is_some() && *partition.topic == *InternalTopic::SCHEMAS;
-    if holds_schemas || partition.is_mirror() || (policy.compact && !policy.delete) {
+    if holds_schemas
+        || is_protected(&shard, &partition.topic)
+        || partition.is_mirror()
+        || (policy.compact && !policy.delete)
+    {
         return Err(ErrorCode::PolicyViolation);
     }
     let high_watermark = partition.log.high_watermark();

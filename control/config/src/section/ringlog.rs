@@ -65,7 +65,7 @@ pub(super) const SECTION: Section = Section {
             .default("1800000")
             .between(1_000, 31_536_000_000)
             .ms()
-            .doc("A login to the console ends after this time without a request."),
+            .doc("A login to the console ends after this time without a request of its user. The updates of an open page do not count."),
         long("ringlog.console.session.max.ms")
             .default("43200000")
             .between(1_000, 31_536_000_000)
@@ -245,7 +245,7 @@ pub(super) const SECTION: Section = Section {
         boolean("ringlog.delete.protection")
             .default("false")
             .cluster_wide()
-            .doc("Reject requests to delete topics that have no value of their own."),
+            .doc("Protect the topics that have no value of their own, and their records, from deletion."),
         long("ringlog.cache.bytes")
             .default("-1")
             .at_least(-1)

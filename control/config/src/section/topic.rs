@@ -244,7 +244,7 @@ pub(super) const SECTION: Section = Section {
         boolean("ringlog.delete.protection")
             .default("false")
             .synonyms(&[same("ringlog.delete.protection")])
-            .doc("Reject requests to delete the topic. Set it to false first."),
+            .doc("Reject the deletion of the topic or its records, and configs that keep fewer records."),
         boolean("ringlog.balance.exclude").default("false").doc(
             "The balancer moves the topic's partitions only to replace dead replicas, or for a decommission.",
         ),

@@ -182,6 +182,7 @@ impl Controller {
                 tiering::check_brokers(name, value.as_deref().unwrap_or_default(), image)?;
             }
         }
+        self.check_kept_records(&resource, &writes, image)?;
         records.extend(
             writes
                 .into_iter()

@@ -9,9 +9,8 @@ use super::error::ApiError;
 use super::request::DeleteTopics;
 use super::response::{DeletedTopic, Response};
 use super::{balance, mirrors};
-use crate::image::{ClusterImage, ConfigResource, ResourceKind, TopicImage};
+use crate::image::{ClusterImage, TopicImage};
 use crate::record::{Record, RemoveTopicRecord};
-use config::Overrides;
 use types::{ErrorCode, LeanCollect};
 
 impl Controller {
@@ -86,8 +85,8 @@ impl Controller {
         let mut records = Vec::with_capacity(found.len());
         let mut deleted: Vec<&TopicImage> = Vec::with_capacity(found.len());
         for (id, name) in found {
-            if self.is_protected(&name, image) {
-                answer(Some(name), id, Err(protected()));
+            if let Err(error) = self.check_deletion(&name, image) {
+                answer(Some(name), id, Err(error));
                 continue;
             }
             let partition_count = image.topic(id).map_or(0, |topic| topic.partition_count());
@@ -105,29 +104,12 @@ impl Controller {
         let deleted_ids: BTreeSet<Uuid> = deleted.iter().map(|topic| topic.id).lean_collect();
         records.extend(mirrors::forget_topics(&deleted_ids, image));
         records.extend(balance::forget_topics(&deleted_ids, image));
-        records.extend(self.order_deletions(deleted.into_iter(), image));
+        records.extend(self.release_folders(deleted.into_iter(), context.wall_clock, image));
         Ok(Decision {
             response: Response::DeleteTopics(results),
             records,
         })
     }
-
-    fn is_protected(&self, topic: &str, image: &ClusterImage) -> bool {
-        let none = Overrides::new();
-        let own = image.config(&ConfigResource::new(ResourceKind::Topic, topic));
-        self.with_config_view(image, |view| {
-            let config = view.deletion(own.map_or(&none, |configs| &**configs));
-            config.is_protected
-        })
-    }
-}
-
-/// Many clients show only the name of the code, and this one is the clearest.
-fn protected() -> ApiError {
-    ApiError::new(
-        ErrorCode::TopicDeletionDisabled,
-        "The topic is protected: set its property ringlog.delete.protection to false before you delete it.",
-    )
 }
 
 /// Keys, and those that occurred more than once.

@@ -9,7 +9,7 @@ use super::internal_topics::InternalTopic;
 use crate::image::ClusterImage;
 
 impl Controller {
-    fn is_schemas_topic(&self, name: &str, image: &ClusterImage) -> bool {
+    pub(super) fn is_schemas_topic(&self, name: &str, image: &ClusterImage) -> bool {
         name == InternalTopic::SCHEMAS && self.settings(image).config.has_registry
     }
 

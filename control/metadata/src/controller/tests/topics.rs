@@ -419,6 +419,57 @@ fn a_protected_topic_is_not_deleted() {
     assert_eq!(cluster.delete(vec![named("other")])[0].result, Ok(()));
 }
 
+/// Breaks in production: a short retention, on the topic or on the brokers, empties a topic that nobody may delete.
+#[test]
+fn no_config_makes_a_protected_topic_keep_fewer_records() {
+    const PROTECTION: &str = "ringlog.delete.protection";
+    let (topic, broker, set, delete) = (2, 4, 0, 1);
+    let mut cluster = Cluster::new(1, "");
+    cluster
+        .create_one(with_config(new_topic("kept", 1, 1), PROTECTION, Some("true")))
+        .expect("created");
+    let refused = Err(ErrorCode::PolicyViolation);
+    for (kind, name, change, expected) in [
+        (topic, "kept", ("retention.ms", set, Some("1000")), refused),
+        (topic, "kept", ("retention.bytes", set, Some("1000")), refused),
+        (topic, "kept", ("cleanup.policy", set, Some("compact")), refused),
+        (broker, "", ("log.retention.ms", set, Some("1000")), refused),
+        (broker, "1", ("log.retention.bytes", set, Some("1000")), refused),
+        (topic, "kept", ("retention.ms", set, Some("-1")), Ok(())),
+        (topic, "kept", ("retention.ms", delete, None), refused),
+        // The topic no longer inherits it.
+        (broker, "", ("log.retention.ms", set, Some("1000")), Ok(())),
+        (topic, "kept", (PROTECTION, set, Some("false")), Ok(())),
+        (topic, "kept", ("retention.ms", delete, None), Ok(())),
+    ] {
+        let result = cluster.alter(kind, name, &[change]);
+        assert_eq!(result.map_err(|error| error.code), expected, "{change:?}");
+    }
+}
+
+/// Breaks in production: a clean-up of topics deletes all schemas, and old records then name the wrong ones.
+#[test]
+fn the_topic_of_a_running_registry_is_protected_by_default() {
+    for (file, expected) in [
+        ("", Ok(())),
+        (
+            "ringlog.schema.registry=true",
+            Err(ErrorCode::TopicDeletionDisabled),
+        ),
+    ] {
+        let mut cluster = Cluster::new(1, file);
+        let topic = with_config(new_topic("_schemas", 1, 1), "cleanup.policy", Some("compact"));
+        cluster.create_one(topic).expect("created");
+        let result = cluster.delete(vec![named("_schemas")]).remove(0).result;
+        assert_eq!(result.map_err(|error| error.code), expected);
+        if expected.is_err() {
+            let lifted = [("ringlog.delete.protection", 0, Some("false"))];
+            assert_eq!(cluster.alter(2, "_schemas", &lifted), Ok(()));
+            assert_eq!(cluster.delete(vec![named("_schemas")])[0].result, Ok(()));
+        }
+    }
+}
+
 #[test]
 fn topics_grow_and_never_shrink() {
     // Fewer partitions would lose records. A request for the current number is a mistake worth reporting.
