@@ -64,7 +64,7 @@ def imported(scene):
 
     create(first, "dan", "ringlog")
     same(results(second, first.brokers.data_dir), dict.fromkeys(["ann", "ben", "cat", "dan"], "imported"))
-    for login in [("ann", "short"), ("ann", "long", SHA_512), ("ben", "kafka")]:
+    for login in [("ann", "long"), ("ann", "long", SHA_512), ("ben", "kafka")]:
         assert_logins(second, *login)
     # Kafka skips the tagged field, as earlier versions of ringlog do.
     assert "cannot import users" in kafka.refusal("user", "import", first.brokers.data_dir, "--user=dan", codes=(1, 2))

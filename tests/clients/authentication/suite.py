@@ -114,13 +114,29 @@ def first_user(t):
         ringlog("user create erin", broker.bootstrap, *admin, input=b"secret")
         assert "deleted user erin" in ringlog("user delete erin", broker.bootstrap, *properties("erin", "secret"))[1]
 
+    with t.case("a new password replaces the old one for all mechanisms of the user"):
+        said = ringlog("user create dave --mechanism SCRAM-SHA-256", broker.bootstrap, *admin, input=b"newer")[1]
+        assert "replaced the password of dave" in said, said
+        assert ringlog("topic list", broker.bootstrap, *dave, check=False)[0] == 1
+        ringlog("topic list", broker.bootstrap, *properties("dave", "newer"))
+
     with t.case("a deleted user cannot log in"):
+        assert "nobody was deleted" in ringlog("user delete dave misspelt", broker.bootstrap, *admin, check=False)[2]
         ringlog("user delete dave", broker.bootstrap, *admin)
         code, _, said = ringlog("topic list", broker.bootstrap, *dave, check=False)
         assert code == 1 and "invalid credentials" in said, said
 
+    with t.case("the last user does not delete itself"):
+        code, _, said = ringlog("user delete admin", broker.bootstrap, *admin, check=False)
+        assert code == 1 and "your own user" in said, said
+
     with t.case("a restart does not bring back a first user who was deleted, even if no user is left"):
-        ringlog("user delete admin", broker.bootstrap, *admin)
+        # The brokers let Kafka's tools do that. The tool deletes one mechanism at a time, and its own comes last.
+        latin = broker.home / "latin.properties"
+        latin.write_text(admin[1].read_text(), encoding="latin-1")
+        at = ["--bootstrap-server", broker.bootstrap, "--command-config", latin, "--entity-type", "users", "--entity-name", "admin"]
+        for mechanism in ["SCRAM-SHA-256", "SCRAM-SHA-512"]:
+            command(java("tools-4.3.1", "kafka.admin.ConfigCommand", *at, "--alter", "--delete-config", mechanism))
         broker.restart()
         code, _, said = ringlog("topic list", broker.bootstrap, *admin, check=False)
         assert code == 1 and "invalid credentials" in said, said

@@ -11,6 +11,11 @@ pub trait Dialer: Debug + Send + Sync {
     /// The client id of all requests on its connections.
     fn client_id(&self) -> &'static str;
 
+    /// The user for whom its connections act, if that is a client.
+    fn user(&self) -> Option<&str> {
+        None
+    }
+
     /// `address`: `HOST:PORT` of a broker. Returns when the broker accepts requests.
     fn dial<'a>(&'a self, address: &'a str) -> LocalBoxFuture<'a, io::Result<Transport>>;
 }

@@ -147,6 +147,15 @@ impl Security {
         self.tls.is_some()
     }
 
+    /// Whether the connections may depend on this SCRAM user. The credentials of a delegation token do not name its owner.
+    pub fn may_act_as(&self, user: &str) -> bool {
+        match &self.credentials {
+            Some(Credentials::Password(credentials)) => credentials.is_token || credentials.user == user,
+            Some(Credentials::Token(_)) => false,
+            None => self.dialer().and_then(Dialer::user) == Some(user),
+        }
+    }
+
     pub(super) fn has_credentials(&self) -> bool {
         self.credentials.is_some()
     }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use net::sasl::{ITERATIONS_MAX, ITERATIONS_MIN};
 use operations::Input;
+use types::printable;
 
 use super::{Mechanism, password};
 use crate::CliError;
@@ -19,7 +20,7 @@ pub struct Create {
     /// The file with the password, in its first line [default: standard input; a terminal asks for it and does not show it].
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
-    /// The mechanisms with which the user can authenticate [default: all].
+    /// The mechanisms with which the user can authenticate [default: all]. An existing user also keeps its own, with the new password.
     #[arg(
         long = "mechanism",
         value_name = "NAME",
@@ -30,6 +31,8 @@ pub struct Create {
     /// More iterations make it harder to guess the password from a stolen copy of the metadata.
     #[arg(long, default_value_t = ITERATIONS_MIN, value_parser = clap::value_parser!(u32).range(i64::from(ITERATIONS_MIN)..=i64::from(ITERATIONS_MAX)))]
     iterations: u32,
+    #[command(flatten)]
+    confirm: Confirm,
     #[command(flatten)]
     target: Target,
 }
@@ -56,8 +59,13 @@ impl Create {
     pub fn run(self) -> Result<(), CliError> {
         let mut request = self.request();
         request.password = Input(password::read(self.password_file.as_deref(), &self.user)?);
-        self.target
-            .show(&request, |()| format!("{} can log in", self.user))
+        let user = printable::name(&self.user);
+        let answer = self.target.change(&request, &self.confirm)?;
+        self.target.print(answer, |replaced| match replaced {
+            true => format!("replaced the password of {user}: the old one is no longer valid"),
+            false => format!("{user} can log in"),
+        });
+        Ok(())
     }
 }
 

@@ -21,7 +21,7 @@ pub struct User {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// Create a user, or change the password.
+    /// Create a user, or replace the password of an existing one.
     Create(alter::Create),
     /// Copy the users of another cluster from its files. They keep their passwords.
     Import(import::Import),

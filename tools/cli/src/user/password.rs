@@ -28,7 +28,7 @@ pub fn read(file: Option<&Path>, user: &str) -> Result<String, CliError> {
 /// Asks twice, because the user cannot see a typing error.
 fn typed(user: &str) -> Result<String, CliError> {
     let ask = |prompt: String| rpassword::prompt_password(prompt).map_err(CliError::Input);
-    let password = not_empty(&ask(format!("Password for {}: ", types::printable::line(user)))?)?;
+    let password = not_empty(&ask(format!("Password for {}: ", types::printable::name(user)))?)?;
     match ask("Repeat the password: ".to_owned())? == password {
         true => Ok(password),
         false => Err(CliError::Usage("the passwords differ".to_owned())),

@@ -52,6 +52,10 @@ impl Dialer for AsUser {
         CLIENT_ID
     }
 
+    fn user(&self) -> Option<&str> {
+        Some(&self.actor.user)
+    }
+
     fn dial<'a>(&'a self, address: &'a str) -> LocalBoxFuture<'a, io::Result<Transport>> {
         if address == self.bootstrap || address == self.broker.address() {
             return self.broker.connect_here(&self.actor);

@@ -9,16 +9,16 @@ use kafka_protocol::messages::alter_user_scram_credentials_request::{
 };
 use net::sasl::{ITERATIONS_MIN, new_salt, salted_password};
 use serde_json::json;
-use types::{ErrorCode, ScramHash};
+use types::{ErrorCode, Principal, ScramHash, printable};
 
-use super::list::credentials;
-use crate::{Answer, Context, Error, FLATTEN, Input, OPERAND, listed, request};
+use super::list::{User, credentials};
+use crate::{Answer, Context, Error, FLATTEN, Input, OPERAND, acl, listed, request};
 
 request! {
     #[derive(Default)]
-    pub struct Create: "user create" -> () {
+    pub struct Create: "user create" -> bool {
         user: String => OPERAND,
-        /// Empty: all mechanisms.
+        /// Empty: all mechanisms. Those that the user has get the new password, too.
         mechanisms: Vec<ScramHash> => "mechanism",
         iterations: Option<u32> => "iterations",
         password: Input => FLATTEN,
@@ -32,11 +32,23 @@ request! {
 }
 
 impl Create {
-    async fn ask(&self, cluster: &Cluster) -> Result<Answer<()>, Error> {
-        let hashes: Vec<ScramHash> = match self.mechanisms.is_empty() {
+    /// Returns whether the user existed.
+    async fn ask(&self, cluster: &Context<'_>) -> Result<Answer<bool>, Error> {
+        let known = match credentials(cluster, Some(&self.user)).await {
+            Err(error) if error.code() == Some(ErrorCode::ResourceNotFound) => None,
+            known => known?.pop(),
+        };
+        if known.is_some() {
+            let user = listed("user", &[&self.user]);
+            (cluster.confirm)(&format!("Replace the password of the existing {user}"))?;
+        }
+        let mut hashes: Vec<ScramHash> = match self.mechanisms.is_empty() {
             true => ScramHash::ALL.to_vec(),
             false => self.mechanisms.clone(),
         };
+        // Otherwise the old password would stay valid with the other mechanism.
+        let others = known.iter().flat_map(User::hashes);
+        hashes.extend(Vec::from_iter(others.filter(|hash| !hashes.contains(hash))));
         let iterations =
             NonZeroU32::new(self.iterations.unwrap_or(ITERATIONS_MIN)).unwrap_or(NonZeroU32::MIN);
         let mut upsertions = Vec::new();
@@ -57,51 +69,98 @@ impl Create {
         }
         let request = AlterUserScramCredentialsRequest::default().with_upsertions(upsertions);
         alter_mechanisms(cluster, &request).await?;
-        Ok(Answer::new(json!({"user": self.user}), ()))
+        let replaced = known.is_some();
+        Ok(Answer::new(
+            json!({"user": self.user, "replaced": replaced}),
+            replaced,
+        ))
     }
 }
 
 impl Delete {
     async fn ask(&self, cluster: &Context<'_>) -> Result<Answer<()>, Error> {
+        let mut known = credentials(cluster, None).await?;
+        if let Some(missing) = self
+            .users
+            .iter()
+            .find(|name| known.iter().all(|user| user.name != **name))
+        {
+            return Err(Error::Ask(AskError::Refused {
+                what: listed("user", &[missing]),
+                code: ErrorCode::ResourceNotFound,
+                message: Some("there is no such user, so nobody was deleted".to_owned()),
+            }));
+        }
+        let deleted = Vec::from_iter(known.extract_if(.., |user| self.users.contains(&user.name)));
+        if deleted
+            .iter()
+            .any(|user| cluster.security().may_act_as(&user.name))
+        {
+            check_successor(cluster, &known).await?;
+        }
         (cluster.confirm)(&format!("Delete {}", listed("user", &self.users)))?;
-        for user in &self.users {
-            let known = credentials(cluster, Some(user)).await?;
-            let mechanisms = known.into_iter().flat_map(|user| user.credentials);
-            let deletions = mechanisms.map(|info| {
+        let deletions = deleted.iter().flat_map(|user| {
+            user.credentials.iter().map(|info| {
                 ScramCredentialDeletion::default()
-                    .with_name(text(user))
+                    .with_name(text(&user.name))
                     .with_mechanism(info.mechanism)
-            });
-            let request = AlterUserScramCredentialsRequest::default().with_deletions(deletions.collect());
-            alter_mechanisms(cluster, &request).await?;
-            (cluster.report)(&format!("deleted user {user}"));
+            })
+        });
+        // One request: a user who deletes itself could send no second one.
+        let request = AlterUserScramCredentialsRequest::default().with_deletions(deletions.collect());
+        alter_mechanisms(cluster, &request).await?;
+        for user in &deleted {
+            (cluster.report)(&format!("deleted user {}", printable::name(&user.name)));
         }
         Ok(Answer::new(json!({"deleted": self.users}), ()))
     }
 }
 
-/// Changes the mechanisms of one user. ringlog does that in one step. Kafka rejects a request that names a user twice, so it then gets
-/// a request for each mechanism.
+/// A user may delete itself only if one of the `remaining` can create users afterwards. Any other caller still can, so it needs no check.
+/// A name in `super.users` that is no SCRAM user proves nothing: it may have been deleted before.
+async fn check_successor(cluster: &Cluster, remaining: &[User]) -> Result<(), Error> {
+    let has_successor = match acl::authorizer(cluster).await {
+        Ok(Some(rules)) => {
+            let mut principals = remaining.iter().map(|user| Principal::user(&user.name));
+            principals.any(|principal| rules.super_users.contains(&principal))
+        }
+        Ok(None) => !remaining.is_empty(),
+        // The brokers do not show this user their super users.
+        Err(Error::Ask(AskError::Refused { .. }) | Error::Usage(_)) => false,
+        Err(error) => return Err(error),
+    };
+    match has_successor {
+        true => Ok(()),
+        false => Err(Error::Usage(
+            "you would delete your own user, and no other super user is known to have a password: run this as another administrator"
+                .to_owned(),
+        )),
+    }
+}
+
+/// ringlog changes all mechanisms of a user in one step. Kafka rejects a request that names a user twice, so it then gets a request for
+/// each mechanism.
 async fn alter_mechanisms(
     cluster: &Cluster,
     request: &AlterUserScramCredentialsRequest,
 ) -> Result<(), AskError> {
-    let send = async |request: &AlterUserScramCredentialsRequest| match alter(cluster, request).await {
-        // An earlier try has deleted it, and its answer was lost.
-        Err(error) if error.code() == Some(ErrorCode::ResourceNotFound) && request.upsertions.is_empty() => {
-            Ok(())
-        }
-        result => result,
-    };
-    match send(request).await {
+    match alter(cluster, request).await {
         Err(error) if error.code() == Some(ErrorCode::DuplicateResource) => {}
         result => return result,
     }
     for upsertion in &request.upsertions {
-        send(&AlterUserScramCredentialsRequest::default().with_upsertions(vec![upsertion.clone()])).await?;
+        alter(
+            cluster,
+            &AlterUserScramCredentialsRequest::default().with_upsertions(vec![upsertion.clone()]),
+        )
+        .await?;
     }
     for deletion in &request.deletions {
-        send(&AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion.clone()])).await?;
+        alter(
+            cluster,
+            &AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion.clone()]),
+        )
+        .await?;
     }
     Ok(())
 }
@@ -113,6 +172,10 @@ pub(super) async fn alter(
     retry(cluster.timeout(), async || {
         let answer = cluster.ask_controller(request).await?;
         for result in &answer.results {
+            // An earlier try has deleted it.
+            if result.error_code == ErrorCode::ResourceNotFound.code() && request.upsertions.is_empty() {
+                continue;
+            }
             refused(
                 format!("user {}", &*result.user),
                 result.error_code,

@@ -3,7 +3,7 @@
 use maud::{Html, html};
 use operations::user::{self, User};
 use operations::{Answer, Input, number};
-use types::SaslMechanism;
+use types::{SaslMechanism, printable};
 
 use super::tabs;
 use crate::failure::Failure;
@@ -57,11 +57,12 @@ fn password_fields() -> Html {
 fn buttons(visit: &Visit, user: &str) -> Html {
     let change = Action::new("Change password", Link::to("change-password").with("user", user));
     let delete = Action::new("Delete", Link::to("delete-user").with("user", user)).destructive();
+    let shown = printable::name(user);
     let warning = html! { p { "The user cannot authenticate any more, and open connections are closed. ACLs and quotas stay." } };
     html! {
         a.button href=(Link::to("acls").with("principal", format!("User:{user}"))) { "ACLs" }
-        (change.dialog(visit, &format!("Change the password of {user}"), password_fields()))
-        (delete.dialog(visit, &format!("Delete user {user}?"), warning))
+        (change.dialog(visit, &format!("Change the password of {shown}"), password_fields()))
+        (delete.dialog(visit, &format!("Delete user {shown}?"), warning))
     }
 }
 
@@ -87,7 +88,11 @@ pub async fn create(visit: &Visit) -> Outcome {
         )));
     }
     visit
-        .change(command, Link::to("access"), format!("Created user {user}."))
+        .change(
+            command,
+            Link::to("access"),
+            format!("Created user {}.", printable::name(user)),
+        )
         .await
 }
 
@@ -105,7 +110,7 @@ pub async fn change_password(visit: &Visit) -> Outcome {
         .change(
             command,
             Link::to("access"),
-            format!("Changed the password of {name}."),
+            format!("Changed the password of {}.", printable::name(name)),
         )
         .await
 }
@@ -116,7 +121,11 @@ pub async fn delete(visit: &Visit) -> Outcome {
         users: vec![user.to_owned()],
     };
     visit
-        .change(command, Link::to("access"), format!("Deleted user {user}."))
+        .change(
+            command,
+            Link::to("access"),
+            format!("Deleted user {}.", printable::name(user)),
+        )
         .await
 }
 
