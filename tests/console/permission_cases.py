@@ -90,6 +90,24 @@ def entries(t, page, shell):
         assert shell.json("acl list") == [row for row in before if (row["permission"], row["host"]) != ("DENY", "*")]
 
 
+def repeated(t, page, shell):
+    flags = "--allow-principal User:erin --consumer --topic bills. --group *"
+
+    with t.case("the prefix box leaves the group * a wildcard, and entries that exist are not counted as added"):
+        page.goto("acls")
+        for topic, notice in [("bills.", "Added 3 entries."), ("bills.", "Nothing was added: 3 entries existed"),
+                              ("fees.", "Added 2 entries; 1 existed already.")]:
+            change(page, "Add consumer", {"Principal": "erin", "Topic": topic, "Group": "*", "All resources": True})
+            assert_done(page, notice)
+        assert shell.json("acl check --principal User:erin --operation read --group any")["allowed"]
+
+    with t.case("acl remove does not pass over entries of the other pattern type"):
+        assert "--resource-pattern-type prefixed" in shell.refused("acl remove --all --topic fees.")
+        code, _, said = shell.run("acl remove --allow-principal User:erin --operation read --topic fees.2026")
+        assert code == 0 and "READ on TOPIC PREFIXED fees. for User:erin from * still applies" in said, said
+        assert len(shell.json(f"acl remove {flags} --topic fees. --resource-pattern-type prefixed")) == 5
+
+
 def checks(t, page, shell):
     with t.case("a check gives the verdict, and the entry that decides"):
         page.goto("check")
@@ -143,5 +161,6 @@ def run(t, c, page, shell):
     with c.tab("access", user="bob") as bob:
         refusal(t, c, page, bob, shell)
     entries(t, page, shell)
+    repeated(t, page, shell)
     checks(t, page, shell)
     trail(t, page, shell)

@@ -36,8 +36,8 @@ impl Add {
     pub fn run(self) -> Result<(), CliError> {
         let request = self.request();
         // Wrong flags are reported without a connection.
-        request.rights.entries()?;
-        self.target.show(&request, |entries| table(entries).to_string())
+        request.entries()?;
+        self.target.show(&request, |added| added.table.to_string())
     }
 }
 
@@ -48,7 +48,7 @@ impl Remove {
         self.target.print(
             self.target.change(&request, &self.confirm)?,
             |entries| match entries.is_empty() {
-                true => "there were no such entries".to_owned(),
+                true => "nothing was removed: no entry has exactly these values".to_owned(),
                 false => format!("removed:\n{}", table(entries)),
             },
         );

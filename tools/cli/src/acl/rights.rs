@@ -97,6 +97,16 @@ mod tests {
                 "ALLOW READ on GROUP PREFIXED g for User:a from *",
             ]
         );
+        let any_group = entries(
+            "--allow-principal User:a --consumer --topic t --group * --resource-pattern-type prefixed",
+        );
+        assert_eq!(
+            any_group.expect("entries")[1..],
+            [
+                "ALLOW DESCRIBE on TOPIC PREFIXED t for User:a from *",
+                "ALLOW READ on GROUP LITERAL * for User:a from *",
+            ]
+        );
     }
 
     #[test]

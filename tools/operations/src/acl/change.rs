@@ -4,16 +4,19 @@ use client::{AskError, Cluster, refused, retry, text};
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use kafka_protocol::messages::{CreateAclsRequest, DeleteAclsRequest};
-use metadata::acl::{ANY, AclBinding};
+use metadata::acl::{ANY, AclBinding, Host};
+use serde_json::json;
 use types::{PatternType, ResourceType};
 
 use super::doubts::doubts;
-use super::entry::{Entry, answer};
+use super::entry::{COLUMNS, Entry, answer, sorted};
+use super::list::applying_to_any;
+use super::remaining;
 use super::rights::Rights;
-use crate::{Answer, Context, Error, FLATTEN, request};
+use crate::{Answer, Context, Error, FLATTEN, Table, request};
 
 request! {
-    pub struct Add: "acl add" -> Vec<Entry> {
+    pub struct Add: "acl add" -> Added {
         rights: Rights => FLATTEN,
     }
 }
@@ -25,12 +28,49 @@ request! {
     }
 }
 
+pub struct Added {
+    /// All entries that the command names, each with its outcome.
+    pub table: Table,
+    /// The entries among them that the cluster had already.
+    pub existed: usize,
+}
+
 impl Add {
-    async fn ask(&self, cluster: &Cluster) -> Result<Answer<Vec<Entry>>, Error> {
-        let entries = self.rights.entries()?;
+    async fn ask(&self, cluster: &Cluster) -> Result<Answer<Added>, Error> {
+        let entries = self.entries()?;
+        let resources = entries
+            .iter()
+            .map(|entry| (entry.resource_type, &*entry.resource_name));
+        let before = applying_to_any(cluster, resources.collect()).await?;
+        // All are sent, because the broker that has answered may not know of a recent removal.
         add(cluster, &entries).await?;
         let doubts = doubts(&entries);
-        Ok(answer(entries).warning(doubts))
+        let is_old = |entry: &AclBinding| before.iter().flatten().any(|old| old == entry);
+        let (old, new): (Vec<_>, Vec<_>) = entries.into_iter().partition(is_old);
+        let existed = old.len();
+        let mut table = Table::new([&COLUMNS[..], &["OUTCOME"]].concat());
+        for (entries, outcome) in [(new, before.is_some().then_some("added")), (old, Some("existed"))] {
+            for entry in sorted(entries) {
+                table.row([&entry.cells()[..], &[json!(outcome)]].concat());
+            }
+        }
+        Ok(Answer::new(table.to_json(), Added { table, existed }).warning(doubts))
+    }
+
+    /// Each entry once. The controller judges them one by one, and would store the others beside an invalid one.
+    pub fn entries(&self) -> Result<Vec<AclBinding>, Error> {
+        let mut entries = Vec::new();
+        for entry in self.rights.entries()? {
+            Host::check(&entry.host).map_err(Error::Usage)?;
+            if entry.resource_name == "*" && entry.pattern_type == PatternType::Prefixed.code() {
+                let why = "\"*\" is no prefix: it stands for all names only with the pattern type literal";
+                return Err(Error::Usage(why.to_owned()));
+            }
+            if !entries.contains(&entry) {
+                entries.push(entry);
+            }
+        }
+        Ok(entries)
     }
 }
 
@@ -41,14 +81,21 @@ impl Remove {
         if self.all {
             (cluster.confirm)("Remove all entries of these resources")?;
         }
-        Ok(answer(remove(cluster, filters).await?))
+        let resources = filters.iter().map(|filter| {
+            let name = filter.resource_name_filter.as_deref();
+            (filter.resource_type_filter, name.unwrap_or_default())
+        });
+        let before = applying_to_any(cluster, resources.collect()).await?;
+        let removed = remove(cluster, filters.clone()).await?;
+        let warnings = remaining::judge(&filters, &before.unwrap_or_default(), &removed)?;
+        Ok(answer(removed).warning(warnings))
     }
 
     pub fn filters(&self) -> Result<Vec<DeleteAclsFilter>, Error> {
         let filters: Vec<DeleteAclsFilter> = if self.all {
             let resources = self.rights.resources.iter();
             resources
-                .map(|(of, name)| all_of(*of, name, self.rights.pattern(*of)))
+                .map(|(of, name)| all_of(*of, name, self.rights.pattern(*of, name)))
                 .collect()
         } else {
             self.rights.entries()?.iter().map(exactly).collect()
@@ -61,7 +108,7 @@ impl Remove {
     }
 }
 
-fn exactly(entry: &AclBinding) -> DeleteAclsFilter {
+pub(super) fn exactly(entry: &AclBinding) -> DeleteAclsFilter {
     DeleteAclsFilter::default()
         .with_resource_type_filter(entry.resource_type)
         .with_resource_name_filter(Some(text(&entry.resource_name)))
@@ -72,7 +119,7 @@ fn exactly(entry: &AclBinding) -> DeleteAclsFilter {
         .with_permission_type(entry.permission_type)
 }
 
-fn all_of(of: ResourceType, name: &str, pattern: PatternType) -> DeleteAclsFilter {
+pub(super) fn all_of(of: ResourceType, name: &str, pattern: PatternType) -> DeleteAclsFilter {
     DeleteAclsFilter::default()
         .with_resource_type_filter(of.code())
         .with_resource_name_filter(Some(text(name)))

@@ -87,7 +87,7 @@ impl Check {
 }
 
 /// The rules that do not come from entries. All brokers should have the same.
-async fn authorizer(cluster: &Cluster) -> Result<Option<Authorizer>, Error> {
+pub(crate) async fn authorizer(cluster: &Cluster) -> Result<Option<Authorizer>, Error> {
     let configs = cluster.configs_of_any_broker().await?;
     let value = |name: &str| {
         let found = configs.iter().find(|config| config.name == name)?;

@@ -21,6 +21,20 @@ impl Entry {
     pub fn is_prefixed(&self) -> bool {
         self.pattern == PatternType::Prefixed.name()
     }
+
+    /// One for each of [`COLUMNS`].
+    pub(super) fn cells(&self) -> [Value; 7] {
+        let cells: [&str; 7] = [
+            self.resource_type,
+            &self.name,
+            self.pattern,
+            &self.principal,
+            &self.host,
+            self.operation,
+            self.permission,
+        ];
+        cells.map(Value::from)
+    }
 }
 
 /// `DESCRIBE_CONFIGS` as `describe-configs`.
@@ -28,36 +42,20 @@ pub fn flag_value(name: &str) -> String {
     name.to_ascii_lowercase().replace('_', "-")
 }
 
+pub(super) const COLUMNS: [&str; 7] = [
+    "RESOURCE TYPE",
+    "NAME",
+    "PATTERN",
+    "PRINCIPAL",
+    "HOST",
+    "OPERATION",
+    "PERMISSION",
+];
+
 pub fn table(entries: &[Entry]) -> Table {
-    let mut table = Table::new([
-        "RESOURCE TYPE",
-        "NAME",
-        "PATTERN",
-        "PRINCIPAL",
-        "HOST",
-        "OPERATION",
-        "PERMISSION",
-    ]);
+    let mut table = Table::new(COLUMNS);
     for entry in entries {
-        let Entry {
-            resource_type,
-            name,
-            pattern,
-            principal,
-            host,
-            operation,
-            permission,
-        } = entry;
-        let cells: [&str; 7] = [
-            resource_type,
-            name,
-            pattern,
-            principal,
-            host,
-            operation,
-            permission,
-        ];
-        table.row(cells.map(Value::from));
+        table.row(entry.cells());
     }
     table
 }

@@ -1,5 +1,7 @@
 //! `ringlog acl list`.
 
+use std::collections::BTreeSet;
+
 use client::{AskError, Cluster, text};
 use kafka_protocol::messages::DescribeAclsRequest;
 use metadata::acl::{ANY, AclBinding};
@@ -7,7 +9,7 @@ use types::ResourceType;
 
 use super::entry::{Entry, answer};
 use super::rights::Resource;
-use crate::{Answer, Error, FLATTEN, Parsed, request};
+use crate::{Answer, Error, FLATTEN, Parsed, if_shown, request};
 
 /// Kafka's code of the filter for all entries that apply to a name: also prefixes and "*".
 pub const MATCH: i8 = 2;
@@ -44,6 +46,24 @@ pub async fn applying_to(
     name: &str,
 ) -> Result<Vec<AclBinding>, AskError> {
     describe(cluster, &filter(Some((of, name)), MATCH, None)).await
+}
+
+/// The entries that apply to any of these resources. `None`: the cluster does not show them.
+pub(super) async fn applying_to_any(
+    cluster: &Cluster,
+    resources: BTreeSet<(i8, &str)>,
+) -> Result<Option<Vec<AclBinding>>, AskError> {
+    let mut entries = Vec::new();
+    for (of, name) in resources {
+        let request = filter(None, MATCH, None)
+            .with_resource_type_filter(of)
+            .with_resource_name_filter(Some(text(name)));
+        let Some(found) = if_shown(describe(cluster, &request).await)? else {
+            return Ok(None);
+        };
+        entries.extend(found);
+    }
+    Ok(Some(entries))
 }
 
 /// `None` stands for all resources, and for all principals.

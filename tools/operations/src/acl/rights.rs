@@ -77,7 +77,7 @@ impl Rights {
                     let entry = |(of, name, operation): &(ResourceType, String, AclOperation)| AclBinding {
                         resource_type: of.code(),
                         resource_name: name.clone(),
-                        pattern_type: self.pattern(*of).code(),
+                        pattern_type: self.pattern(*of, name).code(),
                         principal: principal.clone(),
                         host: host.clone(),
                         operation: operation.code(),
@@ -94,10 +94,12 @@ impl Rights {
         Ok(entries)
     }
 
-    /// There is only one cluster.
-    pub(super) fn pattern(&self, of: ResourceType) -> PatternType {
+    /// There is only one cluster. `*` stands for all names only as a literal, so beside other names the pattern is meant for those.
+    pub(super) fn pattern(&self, of: ResourceType, name: &str) -> PatternType {
+        let is_name = |(of, name): &Resource| *of != ResourceType::Cluster && name != "*";
         match of {
             ResourceType::Cluster => PatternType::Literal,
+            _ if name == "*" && self.resources.iter().any(is_name) => PatternType::Literal,
             _ => self.pattern.unwrap_or(PatternType::Literal),
         }
     }

@@ -88,9 +88,12 @@ pub async fn add(visit: &Visit) -> Outcome {
     }
     let command = acl::Add { rights };
     let answer = visit.run(&command).await?;
-    let text = match answer.value.len() {
-        1 => "Added 1 entry.".to_owned(),
-        count => format!("Added {count} entries."),
+    let entries = |count| format!("{count} {}", if count == 1 { "entry" } else { "entries" });
+    let existed = answer.value.existed;
+    let text = match (answer.value.table.len() - existed, existed) {
+        (added, 0) => format!("Added {}.", entries(added)),
+        (0, _) => format!("Nothing was added: {} existed already.", entries(existed)),
+        (added, _) => format!("Added {}; {existed} existed already.", entries(added)),
     };
     tabs::done("acls", text, command, answer)
 }
