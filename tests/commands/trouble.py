@@ -34,7 +34,7 @@ def lost_answer(t, broker, proxy):
         run = [RINGLOG, "topic", "delete-records", "numbers", "--before", "-1", "--json", "--bootstrap", proxy.bootstrap]
         end = end_of(broker, "numbers")
         proxy.lose_answer(DELETE_RECORDS, meanwhile=lambda: produce_one(broker, "numbers"))
-        assert json.loads(command(run)[1]) == [{"partition": 0, "first_offset": end}]
+        assert [(row["partition"], row["first_offset"]) for row in json.loads(command(run)[1])] == [(0, end)]
         assert end_of(broker, "numbers") == end + 1, "the late record was not produced between the lost response and the retry"
 
 

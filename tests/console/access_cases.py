@@ -45,6 +45,13 @@ def users(t, c, page, shell):
             pass
         assert not any(secret in node.output() for node in c.cluster.nodes for secret in SECRETS)
 
+    with t.case("a name with a blank at its end differs from its twin"):
+        create_user(page, "dave ", SECRETS[0])
+        assert_done(page, r"Created user dave\u{20}.")
+        assert rows(page, "users", "User")[1:] == [("dave",), (r"dave\u{20}",)]
+        change(page, "Delete", within=row_of(page, "users", r"dave\u{20}"))
+        assert_done(page, r"Deleted user dave\u{20}.")
+
     with t.case("a user is deleted"):
         change(page, "Delete", within=row_of(page, "users", MARKUP))
         assert_done(page, "Deleted user")
@@ -68,6 +75,8 @@ def quotas(t, c, page, shell):
         assert_done(page, "Removed producer_byte_rate.")
         change(page, "Change", {"Limit": "2GB"})
         assert_done(page, "producer_byte_rate=2GB")
+        change(page, "Change", {"Limit": "2GB"})
+        assert_done(page, "Nothing has changed")
         assert listed() == [({"user": None}, "producer_byte_rate", 2_000_000_000)]
         assert rows(page, "quotas", "User", "Limit") == [("default", "2.0 GB/s")]
 
@@ -89,6 +98,14 @@ def quotas(t, c, page, shell):
         assert len(listed()) == 1
 
 
+def last_super_user(t, c, shell):
+    with t.case("the only super user does not delete itself"):
+        shell.text("user create alice", input=b"alice")
+        with c.tab("access") as alice:
+            expect(change(alice, "Delete", within=row_of(alice, "users", "alice")).get_by_role("alert")).to_contain_text("your own user")
+        assert "alice" in shell.text("user list")
+
+
 def run(t, browser):
     with consoles(t, browser, secured=True, settings={"ringlog.cluster.name": frame_cases.NAME}) as c, c.tab("access") as page:
         # The broker of the console, so that both know the same.
@@ -100,3 +117,4 @@ def run(t, browser):
         permission_cases.run(t, c, page, shell)
         lag_cases.run(t, c, page, shell)
         frame_cases.named(t, c, page)
+        last_super_user(t, c, shell)

@@ -1,7 +1,10 @@
 """The section Topics."""
 
+from tempfile import TemporaryDirectory
+
 from browser import MARKUP, assert_fits, assert_text, change, expect
 from consoles import consoles
+from shell import Shell
 from suite import wait_until
 from tables import assert_done, await_rows, json_of, row_of, rows
 
@@ -71,7 +74,7 @@ def configuration(t, page, shell):
             ("segment.ms", "86400000 (1 d)", "topic")]
         assert json_of(page) == shell.json("config describe --topic orders --all")
         assert_fits(page)
-        dialog = change(page, "Change", {"Value": "7"}, within=row_of(page, "configs", "retention.ms"))
+        dialog = change(page, "Change", {"Value": "7ms"}, within=row_of(page, "configs", "retention.ms"))
         expect(dialog.get_by_role("alert")).to_contain_text("(retention.ms: 36h -> 7ms)? Nothing was changed")
         page.keyboard.press("Escape")
         change(page, "Change", {"Value": "9007199254740993", "type the topic": "orders"}, within=row_of(page, "configs", "retention.bytes"))
@@ -81,6 +84,20 @@ def configuration(t, page, shell):
         assert_done(page, "Reset segment.ms")
         expected = {"retention.ms": "129600000", "max.message.bytes": "2000000", "retention.bytes": "9007199254740993"}
         wait_until(lambda: configs(shell, "orders") == expected, "the changed configs")
+
+
+def deletion(t, page, shell):
+    with t.case("the deletion of a topic says what the bucket keeps, before and after"):
+        shell.text("topic create archive -p 1 -c remote.storage.enable=true")
+        stays = "The bucket keeps its uploaded records for 7 d"
+        for topic, text in [("orders", "This cannot be undone"), ("archive", stays)]:
+            wait_until(lambda topic=topic: page.request.get(f"topic?name={topic}").ok, "the page of the topic")
+            page.goto(f"topic?name={topic}")
+            page.get_by_role("button", name="Delete topic", exact=True).first.click()
+            expect(page.get_by_role("dialog")).to_contain_text(text)
+            page.keyboard.press("Escape")
+        change(page, "Delete topic", {"Type the topic": "archive"})
+        assert_done(page, f"Deleted the topic archive. {stays}")
 
 
 def changes(t, page, cluster, shell):
@@ -113,6 +130,10 @@ def changes(t, page, cluster, shell):
         page.goto("topics")
         await_rows(page, "topics", ["State"], [("3 under-replicated",)])
 
+    with t.case("the notice of an election counts the partitions whose preferred leader is down"):
+        assert "it could not be elected" in page.request.post("elect-leaders").text()
+        assert "partition orders-9 does not exist" in Shell(cluster[1].bootstrap).refused("cluster elect-leaders orders:0,9")
+
     with t.case("without a majority, the pages of topics say that their replicas may be out of date"):
         cluster.kill(2)
         expect(page.locator("#stale-metadata")).to_contain_text("may be out of date")
@@ -121,8 +142,10 @@ def changes(t, page, cluster, shell):
 
 
 def run(t, browser):
-    with consoles(t, browser) as console, console.tab("topics") as page:
+    with (TemporaryDirectory() as bucket, consoles(t, browser, settings={"ringlog.remote.url": f"file://{bucket}"}) as console,
+          console.tab("topics") as page):
         creation(t, page, console.shell)
         listing(t, page, console.cluster, console.shell)
         configuration(t, page, console.shell)
+        deletion(t, page, console.shell)
         changes(t, page, console.cluster, console.shell)

@@ -11,10 +11,11 @@ HOUR_MS = 3_600_000
 # Each with a part of its question.
 ASKING = {
     "topic delete-records kept --before -1": "Delete all records in 1 of the partitions of kept",
-    "group reset-offsets readers --to-earliest": "Replace 1 of the offsets of group readers",
-    "group delete-offsets readers kept": "Delete 1 of the offsets of group readers",
+    "group reset-offsets readers --to-earliest": "Replace 1 of the offsets of group readers (kept-0: 1 -> 0; offsets read again: 1)",
+    "group delete-offsets readers kept": "Delete 1 of the offsets of group readers (kept-0: 1 -> none)",
     "group delete readers": "Delete group readers",
     "user delete alice bob": "Delete users alice, bob",
+    "user create alice --password-file {password}": "Replace the password of the existing user alice",
     "acl remove --all --topic guarded": "Remove all entries",
     "cluster unregister 1": "Unregister broker 1",
     "cluster elect-leaders kept --unclean": "Elect leaders",
@@ -46,6 +47,8 @@ def units(t):
         assert "10000000" in ringlog("quota list --json")[1]
         code, _, err = ringlog("config set --topic units retention.ms=7GB", check=False)
         assert code == 1 and "ms, s, m" in err, err
+        code, _, err = ringlog("config set --topic units retention.ms=7", check=False)
+        assert code == 1 and "write 7ms" in err, err
 
 
 def by_time(t, broker):
@@ -61,10 +64,25 @@ def by_time(t, broker):
         assert [row["first_offset"] for row in read("topic delete-records timed --before-time -5h")] == [3, 1]
 
 
+def protection(t):
+    with t.case("the brokers' protection keeps all records, except those that Kafka Streams trims"):
+        for topic in ["ledger", "app-repartition"]:
+            ringlog(f"produce {topic}", input=b"1\n")
+        ringlog("config set --broker default ringlog.delete.protection=true")
+        for line in ["topic delete-records ledger --before -1", "config set --broker default log.retention.ms=1s"]:
+            assert "POLICY_VIOLATION" in ringlog(line, check=False)[2], line
+        assert [row["outcome"] for row in read("topic delete-records app-repartition --before -1")] == ["deleted"]
+        assert [read("config unset --broker default ringlog.delete.protection")["changed"] for _ in range(2)] == [1, 0]
+
+
 def questions(t, broker):
     ringlog("produce kept", input=b"1\n")
     ringlog("consume kept --group readers --to-end")
     ringlog("config set --topic kept retention.ms=-1")
+    password = broker.home / "password"
+    password.write_text("horse\n")
+    for user in ["alice", "bob"]:
+        ringlog(f"user create {user} --password-file {password}")
 
     def state():
         return [ringlog(line)[1] for line in ["topic offsets kept", "group describe readers", "cluster features", "topic describe kept"]]
@@ -72,7 +90,7 @@ def questions(t, broker):
     with t.case("a command that is typed on a terminal asks first, and changes nothing without a yes"), Terminal() as terminal:
         before = state()
         for line, question in ASKING.items():
-            screen = terminal.start([RINGLOG, *line.split()]).shows("[y/N]")
+            screen = terminal.start([RINGLOG, *line.format(password=password).split()]).shows("[y/N]")
             assert question in screen and f"on {broker.bootstrap}?" in screen, screen
             terminal.type("")
             code, screen = terminal.end()
@@ -98,4 +116,5 @@ def questions(t, broker):
 def run(t, broker):
     units(t)
     by_time(t, broker)
+    protection(t)
     questions(t, broker)

@@ -4,11 +4,15 @@ use std::fmt::Display;
 
 use bytes::Bytes;
 use futures_util::stream::LocalBoxStream;
+use http::StatusCode;
 use maud::{Html, html};
 use serde_json::Value;
 
 use crate::failure::Failure;
 use crate::link::Link;
+
+/// The notice after a change that the cluster had already.
+pub const UNCHANGED: &str = "Nothing has changed: it was so already.";
 
 pub type Outcome = Result<Reply, Failure>;
 
@@ -39,6 +43,8 @@ pub struct Notice {
 }
 
 pub struct Page {
+    /// That of a failure, if the page shows one inside its form.
+    pub status: StatusCode,
     pub title: String,
     /// Beside the title: a state, or a few facts.
     pub summary: Html,
@@ -57,6 +63,7 @@ pub struct Page {
 impl Page {
     pub fn new(title: impl Into<String>, command: impl Display, json: Value, body: Html) -> Page {
         Page {
+            status: StatusCode::OK,
             title: title.into(),
             summary: html! {},
             actions: html! {},

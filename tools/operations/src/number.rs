@@ -19,6 +19,14 @@ pub fn counted(count: usize, noun: &str) -> String {
     format!("{} {noun}{ending}", grouped(count as u64))
 }
 
+/// The result of a command that sets or removes `total` values.
+pub fn changed(count: usize, total: usize) -> String {
+    match total.saturating_sub(count) {
+        0 => format!("{count} changed"),
+        same => format!("{count} changed, {same} as before"),
+    }
+}
+
 /// Bytes with a decimal unit, like the sizes of disks and networks.
 pub fn bytes(bytes: u64) -> String {
     const UNITS: [(&str, f64); 4] = [("TB", 1e12), ("GB", 1e9), ("MB", 1e6), ("kB", 1e3)];

@@ -47,12 +47,30 @@ impl PlainConfigs {
             let row = owner.and_then(|owner| config::find(owner, name));
             let unit = row.map_or(Unit::None, |row| row.unit);
             let wrong = |why| Error::Usage(format!("{name}={value}: {why}"));
+            if let Some(literal) = with_forgotten_unit(name, value) {
+                let likely = if unit == Unit::Bytes { "GB" } else { "d" };
+                let likely = format!("{}{likely}", value.trim());
+                return Err(wrong(format!(
+                    "this would keep almost no records; add a unit, like {likely}, or write {literal} if you mean that"
+                )));
+            }
             if let Some(number) = convert(value, unit).map_err(wrong)? {
                 notes.push(format!("{name}: {value} is {number} {}", unit.name()));
                 *value = number.to_string();
             }
         }
         Ok(PlainConfigs { configs, notes })
+    }
+}
+
+/// Spells out a retention that is a bare number, and was hardly meant in Kafka's unit: `7` for days, or `86400` for seconds.
+pub(crate) fn with_forgotten_unit(name: &str, value: &str) -> Option<String> {
+    let number: u64 = value.trim().parse().ok()?;
+    match name.strip_prefix("log.").unwrap_or(name) {
+        // A week has 604,800 seconds.
+        "retention.ms" if number < 1_000_000 && !number.is_multiple_of(SECOND) => Some(format!("{number}ms")),
+        "retention.bytes" if (1..1000).contains(&number) => Some(format!("{number}B")),
+        _ => None,
     }
 }
 
@@ -152,6 +170,32 @@ mod tests {
         ] {
             assert!(convert(text, unit).is_err(), "{text}");
         }
+    }
+
+    /// Breaks in production: a topic that should keep its records for seven days keeps them for 7 ms.
+    #[test]
+    fn a_tiny_retention_needs_its_unit() {
+        let plain = |owner, name: &str, value: &str| {
+            let plain = PlainConfigs::of(Some(owner), &[(name.to_owned(), value.to_owned())]);
+            plain.ok().map(|mut plain| plain.configs.remove(0).1)
+        };
+        for (name, value, expected) in [
+            ("retention.ms", "7", None),
+            ("retention.ms", "604800", None),
+            ("retention.bytes", "10", None),
+            ("retention.ms", "7ms", Some("7")),
+            ("retention.ms", "1000", Some("1000")),
+            ("retention.ms", "0", Some("0")),
+            ("retention.ms", "-1", Some("-1")),
+            ("local.retention.bytes", "1", Some("1")),
+        ] {
+            assert_eq!(
+                plain(Owner::Topic, name, value).as_deref(),
+                expected,
+                "{name}={value}"
+            );
+        }
+        assert_eq!(plain(Owner::Broker, "log.retention.ms", "168"), None);
     }
 
     #[test]

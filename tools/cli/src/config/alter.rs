@@ -2,6 +2,7 @@
 
 use clap::Args;
 use client::Resource;
+use operations::number::changed;
 
 use super::resource::ResourceArgs;
 use crate::arguments::parse_pair;
@@ -47,13 +48,17 @@ request!(Unset as flags => configs::Unset { configs, resource: flags.resource.re
 
 impl Set {
     pub fn run(self) -> Result<(), CliError> {
-        let request = self.request();
+        let mut request = self.request();
+        if self.confirm.asks() && !self.dry_run {
+            request.spell_out_units();
+        }
         request.plain()?.notes.iter().for_each(|note| output::note(note));
         let answer = self
             .resource
             .run(&self.target, &request, &self.confirm, IfMissing::Wait)?;
-        self.target
-            .print(answer, |count| summary(&request.resource, *count, self.dry_run));
+        self.target.print(answer, |count| {
+            summary(&request.resource, *count, self.configs.len(), self.dry_run)
+        });
         Ok(())
     }
 }
@@ -64,15 +69,16 @@ impl Unset {
         let answer = self
             .resource
             .run(&self.target, &request, &self.confirm, IfMissing::Wait)?;
-        self.target
-            .print(answer, |count| summary(&request.resource, *count, self.dry_run));
+        self.target.print(answer, |count| {
+            summary(&request.resource, *count, self.configs.len(), self.dry_run)
+        });
         Ok(())
     }
 }
 
-fn summary(resource: &Resource, count: usize, dry_run: bool) -> String {
+fn summary(resource: &Resource, count: usize, total: usize, dry_run: bool) -> String {
     match dry_run {
-        true => format!("{resource}: {count} changes would be accepted"),
-        false => format!("{resource}: {count} changed"),
+        true => format!("{resource}: {total} changes would be accepted"),
+        false => format!("{resource}: {}", changed(count, total)),
     }
 }

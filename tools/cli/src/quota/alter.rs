@@ -2,6 +2,7 @@
 
 use clap::Args;
 use operations::Parsed;
+use operations::number::changed;
 use operations::quota::{parse_quota, quota_names};
 
 use super::entity::EntityArgs;
@@ -42,8 +43,9 @@ impl Set {
         let request = self.request();
         let mut answer = self.target.ask(&request)?;
         let doubts = std::mem::take(&mut answer.warnings);
-        self.target
-            .print(answer, |count| format!("{}: {count} changed", request.entity));
+        self.target.print(answer, |count| {
+            format!("{}: {}", request.entity, changed(*count, self.quotas.len()))
+        });
         doubts.iter().for_each(|doubt| output::warn(doubt));
         Ok(())
     }
@@ -54,8 +56,9 @@ impl Remove {
         self.entity.require()?;
         warn_of_unknown(self.quotas.iter());
         let request = self.request();
-        self.target
-            .show(&request, |count| format!("{}: {count} changed", request.entity))
+        self.target.show(&request, |count| {
+            format!("{}: {}", request.entity, changed(*count, self.quotas.len()))
+        })
     }
 }
 

@@ -6,7 +6,6 @@ use operations::Parsed;
 use crate::CliError;
 use crate::arguments::{TopicPartitions, parse_time, parse_topic_partitions};
 use crate::confirm::Confirm;
-use crate::output::Table;
 use crate::request::request;
 use crate::target::Target;
 
@@ -31,10 +30,15 @@ request!(DeleteRecords => topic::DeleteRecords { topic, before, before_time });
 
 impl DeleteRecords {
     pub fn run(self) -> Result<(), CliError> {
-        self.target.print(
-            self.target.change(&self.request(), &self.confirm)?,
-            Table::to_string,
-        );
-        Ok(())
+        let answer = self.target.change(&self.request(), &self.confirm)?;
+        let deletions = self.target.print(answer, |deletions| deletions.table.to_string());
+        match deletions.failures.len() {
+            0 => Ok(()),
+            failed => Err(CliError::Some {
+                failed,
+                total: deletions.table.len(),
+                what: "partitions",
+            }),
+        }
     }
 }

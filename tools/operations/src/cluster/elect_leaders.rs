@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use types::ErrorCode;
 
 use crate::arguments::TopicPartitions;
-use crate::{Answer, Context, Error, OPERAND, Parsed, Table, request};
+use crate::{Answer, Context, Error, OPERAND, Parsed, Table, if_shown, request};
 
 /// Kafka's codes of the election types.
 const PREFERRED: i8 = 0;
@@ -51,12 +51,21 @@ impl ElectLeaders {
     }
 }
 
-/// Lists the partitions one by one, because the request cannot name all partitions of a topic.
+/// Lists the partitions one by one, because the request cannot name all partitions of a topic. One that does not exist stops all
+/// elections.
 async fn named(cluster: &Cluster, partitions: &[Parsed<TopicPartitions>]) -> Result<Vec<Asked>, AskError> {
     let mut asked = Vec::with_capacity(partitions.len());
     for named in partitions {
         let indexes = match &named.partitions {
-            Some(indexes) => indexes.clone(),
+            Some(indexes) => {
+                // An election needs no permission on the topic.
+                if let Some(topic) = if_shown(cluster.topic(&named.topic).await)? {
+                    indexes
+                        .iter()
+                        .try_for_each(|index| topic.partition(*index).map(drop))?;
+                }
+                indexes.clone()
+            }
             None => {
                 let topic = cluster.topic(&named.topic).await?;
                 topic.partitions.iter().map(|partition| partition.index).collect()

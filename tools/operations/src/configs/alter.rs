@@ -1,6 +1,6 @@
 //! `ringlog config set` and `unset`: change configs of one resource.
 
-use client::{AskError, Resource, refused, retry, text};
+use client::{AskError, ConfigEntry, ConfigSource, Resource, refused, retry, text};
 use config::{Applies, Owner};
 use kafka_protocol::messages::IncrementalAlterConfigsRequest;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
@@ -8,8 +8,8 @@ use serde_json::json;
 use types::ErrorCode;
 
 use super::deletion;
-use crate::units::PlainConfigs;
-use crate::{Answer, CommandLine, Context, Error, FLATTEN, OPERAND, request};
+use crate::units::{PlainConfigs, with_forgotten_unit};
+use crate::{Answer, CommandLine, Context, Error, FLATTEN, OPERAND, if_shown, request};
 
 /// Kafka's codes of the operations.
 const SET: i8 = 0;
@@ -32,6 +32,15 @@ request! {
 }
 
 impl Set {
+    /// Takes a tiny bare retention as Kafka does. For a caller whose confirmation shows a person the old and the new value.
+    pub fn spell_out_units(&mut self) {
+        for (name, value) in &mut self.configs {
+            if let Some(literal) = with_forgotten_unit(name, value) {
+                *value = literal;
+            }
+        }
+    }
+
     pub fn plain(&self) -> Result<PlainConfigs, Error> {
         PlainConfigs::of(owner(&self.resource), &self.configs)
     }
@@ -100,7 +109,25 @@ fn doubt(resource: &Resource, change: &AlterableConfig) -> Option<String> {
     }
 }
 
-/// Returns the number of changes.
+/// Whether the resource has this value of its own already, or has none to remove. A password is never known.
+fn is_in_place(resource: &Resource, change: &AlterableConfig, configs: &[ConfigEntry]) -> bool {
+    let own = match resource {
+        Resource::Topic(_) => ConfigSource::Topic,
+        Resource::Broker(Some(_)) => ConfigSource::DynamicBroker,
+        Resource::Broker(None) => ConfigSource::DynamicDefaultBroker,
+        Resource::BrokerLogger(_) => ConfigSource::DynamicBrokerLogger,
+        Resource::Group(_) => ConfigSource::Group,
+    };
+    match configs
+        .iter()
+        .find(|config| config.name == *change.name && config.source == own)
+    {
+        Some(own) => change.config_operation == SET && own.value.as_deref() == change.value.as_deref(),
+        None => change.config_operation == DELETE,
+    }
+}
+
+/// Returns the number of configs that have changed.
 async fn alter(
     cluster: &Context<'_>,
     resource: &Resource,
@@ -110,7 +137,13 @@ async fn alter(
     if !dry_run && let Some(question) = deletion::question(cluster, resource, &changes).await {
         (cluster.confirm)(&question)?;
     }
-    let count = changes.len();
+    let before = if_shown(cluster.configs(resource).await)?;
+    let differs = |change: &&AlterableConfig| {
+        !before
+            .as_ref()
+            .is_some_and(|before| is_in_place(resource, change, before))
+    };
+    let count = changes.iter().filter(differs).count();
     let doubts = Vec::from_iter(changes.iter().filter_map(|change| doubt(resource, change)));
     let asked = AlterConfigsResource::default()
         .with_resource_type(resource.type_code())
@@ -151,6 +184,36 @@ async fn alter(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Breaks in production: `config unset` says "1 changed" for an inherited value, which goes on applying.
+    #[test]
+    fn only_a_differing_value_of_the_resource_counts_as_a_change() {
+        let topic = Resource::Topic("t".to_owned());
+        for (source, value, expected) in [
+            (ConfigSource::Topic, Some("5"), true),
+            (ConfigSource::Topic, Some("6"), false),
+            (ConfigSource::Topic, None, false),
+            (ConfigSource::DynamicBroker, Some("5"), false),
+            (ConfigSource::DynamicBroker, None, true),
+        ] {
+            let config = ConfigEntry {
+                name: "a".to_owned(),
+                value: Some("5".to_owned()),
+                source,
+                is_read_only: false,
+                is_sensitive: false,
+            };
+            let change = AlterableConfig::default()
+                .with_name(text("a"))
+                .with_config_operation(if value.is_some() { SET } else { DELETE })
+                .with_value(value.map(text));
+            assert_eq!(
+                is_in_place(&topic, &change, &[config]),
+                expected,
+                "{source:?} {value:?}"
+            );
+        }
+    }
 
     /// Breaks in production: the command prints "1 changed" for a misspelt name, and the disks fill up.
     #[test]

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::entity::Entity;
 use crate::arguments::parse_pair;
-use crate::{Answer, Error, FLATTEN, OPERAND, Parsed, request, units};
+use crate::{Answer, Error, FLATTEN, OPERAND, Parsed, if_shown, request, units};
 
 /// Kafka's names of all quotas.
 pub fn quota_names() -> Vec<&'static str> {
@@ -61,9 +61,16 @@ impl Remove {
     }
 }
 
-/// Returns the number of changes.
+/// Returns the number of quotas that have changed.
 async fn change(cluster: &Cluster, entity: &Entity, changes: Vec<OpData>) -> Result<Answer<usize>, Error> {
-    let count = changes.len();
+    let before = if_shown(cluster.quotas(&entity.0).await)?;
+    let differs = |change: &&OpData| {
+        before.as_ref().is_none_or(|before| {
+            let old = before.iter().find(|quota| quota.key == *change.key);
+            old.map(|quota| quota.value) != (!change.remove).then_some(change.value)
+        })
+    };
+    let count = changes.iter().filter(differs).count();
     alter(cluster, entity, changes).await?;
     Ok(Answer::new(json!({"entity": entity.0, "changed": count}), count))
 }

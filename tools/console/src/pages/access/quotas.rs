@@ -3,8 +3,8 @@
 use client::{Activity, Throttled};
 use futures_util::future::join;
 use maud::{Html, html};
-use operations::number;
 use operations::quota::{self, Entity, IP, PARTS, Quota, parse_quota, quota_names};
+use operations::{Operation, number};
 
 use super::tabs;
 use crate::failure::Failure;
@@ -13,7 +13,7 @@ use crate::html::form::{self, Action};
 use crate::html::list::List;
 use crate::html::{self, Tone};
 use crate::link::Link;
-use crate::reply::Outcome;
+use crate::reply::{Outcome, UNCHANGED};
 use crate::visit::Visit;
 
 /// The labels of [`PARTS`]. The fields of a form are named like their flags.
@@ -183,12 +183,7 @@ pub async fn set(visit: &Visit) -> Outcome {
         parse_quota,
     )?];
     let command = quota::Set { quotas, entity };
-    tabs::done(
-        "quotas",
-        format!("Set {quota}."),
-        &command,
-        visit.run(&command).await?,
-    )
+    change(visit, command, format!("Set {quota}.")).await
 }
 
 pub async fn remove(visit: &Visit) -> Outcome {
@@ -197,7 +192,15 @@ pub async fn remove(visit: &Visit) -> Outcome {
         quotas: vec![quota.to_owned()],
         entity: entity(visit)?,
     };
-    visit
-        .change(command, Link::to("quotas"), format!("Removed {quota}."))
-        .await
+    change(visit, command, format!("Removed {quota}.")).await
+}
+
+async fn change(visit: &Visit, command: impl Operation<Output = usize>, text: String) -> Outcome {
+    let answer = visit.run(&command).await?;
+    let text = if answer.value == 0 {
+        UNCHANGED.to_owned()
+    } else {
+        text
+    };
+    tabs::done("quotas", text, command, answer)
 }

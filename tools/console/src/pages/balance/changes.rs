@@ -72,7 +72,10 @@ pub async fn remove_throttles(visit: &Visit) -> Outcome {
 pub async fn elect_leaders(visit: &Visit) -> Outcome {
     let command = ElectLeaders::default();
     let answer = visit.run(&command).await?;
-    let text = format!("Elected {}.", counted(answer.value.elected, "preferred leader"));
+    let mut text = format!("Elected {}.", counted(answer.value.elected, "preferred leader"));
+    if let failed @ 1.. = answer.value.failed {
+        text += &format!(" In {}, it could not be elected.", counted(failed, "partition"));
+    }
     Ok(Reply::done(Link::to("balance"), text, command, answer.json))
 }
 

@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use client::Topic;
+use http::StatusCode;
 use maud::{Html, html};
 use operations::arguments::{parse_offset, parse_pair, parse_time, parse_topic_partitions};
-use operations::topic;
+use operations::number::counted;
+use operations::topic::{self, Deletions};
 
 use crate::failure::Failure;
 use crate::fields::{argument, parsed};
@@ -73,7 +75,7 @@ pub async fn create(visit: &Visit) -> Outcome {
 }
 
 /// The coordinators rely on the partitions and the records of internal topics. Those of a mirror follow the source of its `link`.
-pub fn of_topic(visit: &Visit, topic: &Topic, link: Option<&str>) -> Html {
+pub async fn of_topic(visit: &Visit, topic: &Topic, link: Option<&str>) -> Html {
     if topic.is_internal {
         return html! {};
     }
@@ -111,8 +113,17 @@ pub fn of_topic(visit: &Visit, topic: &Topic, link: Option<&str>) -> Html {
         (form::field("Partitions", form::text("partitions", "", "all, or like 0,3"), ""))
         (typed_name())
     };
+    let kept = visit
+        .cluster
+        .kept_after_deletion(std::slice::from_ref(name))
+        .await;
+    let remains = match kept.map(|kept| kept.get(name).copied()) {
+        Ok(Some(ms)) => topic::what_stays(ms),
+        Ok(None) => "This cannot be undone.".to_owned(),
+        Err(_) => "The brokers do not tell whether a bucket keeps a copy.".to_owned(),
+    };
     let deletion = html! {
-        p { "All its records are deleted, and the offsets that groups have committed for it. This cannot be undone." }
+        p { "All its records are deleted from the brokers, and the offsets that groups have committed for it. " (remains) }
         @if let Some(link) = link { p { "If the link " (html::name(link)) " still selects the topic, it copies it anew." } }
         (typed_name())
     };
@@ -185,9 +196,25 @@ pub async fn delete_records(visit: &Visit) -> Outcome {
         before,
         before_time,
     };
-    visit
-        .change(command, Link::topic(name), "Deleted the records.")
-        .await
+    let answer = visit.run(&command).await?;
+    let Deletions {
+        table,
+        shortened,
+        failures,
+    } = &answer.value;
+    let done = format!("records in {shortened} of {}", counted(table.len(), "partition"));
+    if let Some(first) = failures.first() {
+        let text = format!(
+            "deleted {done}, and {} failed; the first is {first}",
+            failures.len()
+        );
+        return Err(Failure::new(StatusCode::BAD_GATEWAY, "SOME_FAILED", text));
+    }
+    let text = match shortened {
+        0 => "Nothing was deleted: there are no such records.".to_owned(),
+        _ => format!("Deleted {done}."),
+    };
+    Ok(Reply::done(Link::topic(name), text, command, answer.json))
 }
 
 pub async fn delete(visit: &Visit) -> Outcome {
@@ -196,14 +223,13 @@ pub async fn delete(visit: &Visit) -> Outcome {
         topics: vec![name.to_owned()],
         if_exists: false,
     };
-    let json = visit.run(&command).await?.json;
+    let answer = visit.run(&command).await?;
     await_visible(async || visit.cluster.topic(name).await.is_err()).await;
-    Ok(Reply::done(
-        Link::to("topics"),
-        format!("Deleted the topic {name}."),
-        &command,
-        json,
-    ))
+    let text = match answer.value.get(name) {
+        Some(ms) => format!("Deleted the topic {name}. {}", topic::what_stays(*ms)),
+        None => format!("Deleted the topic {name}."),
+    };
+    Ok(Reply::done(Link::to("topics"), text, &command, answer.json))
 }
 
 fn confirmed_name(visit: &Visit) -> Result<&str, Failure> {

@@ -4,7 +4,7 @@ use client::{ConfigEntry, ConfigSource, Resource};
 use config::{Applies, Owner, Property, Unit};
 use maud::{Html, html};
 use operations::arguments::parse_pair;
-use operations::{Context, Error, Operation, configs};
+use operations::{Answer, Context, Error, Operation, configs};
 use serde_json::Value;
 use types::LeanSort;
 
@@ -15,7 +15,7 @@ use crate::html::form::{self, Action};
 use crate::html::list::List;
 use crate::html::{self, Tone};
 use crate::link::Link;
-use crate::reply::{Outcome, Page, Reply};
+use crate::reply::{Outcome, Page, Reply, UNCHANGED};
 use crate::visit::Visit;
 
 struct Row<'a> {
@@ -156,7 +156,11 @@ pub async fn unset(visit: &Visit) -> Outcome {
     alter(visit, command, format!("Reset {config}.")).await
 }
 
-async fn alter<O: Operation>(visit: &Visit, command: impl FnOnce(Resource) -> O, text: String) -> Outcome {
+async fn alter<O: Operation<Output = usize>>(
+    visit: &Visit,
+    command: impl FnOnce(Resource) -> O,
+    text: String,
+) -> Outcome {
     let topic = visit.query.required("name")?;
     let (command, describe) = (command(Resource::Topic(topic.to_owned())), describe(topic));
     let look = async || visit.run(&describe).await.ok().map(|answer| answer.json);
@@ -175,8 +179,11 @@ async fn alter<O: Operation>(visit: &Visit, command: impl FnOnce(Resource) -> O,
         },
         ..Context::unattended(&visit.cluster)
     };
-    let json = command.run(context).await?.json;
-    changes::await_visible(async || before.is_none() || look().await != before).await;
+    let Answer {
+        value: count, json, ..
+    } = command.run(context).await?;
+    changes::await_visible(async || count == 0 || before.is_none() || look().await != before).await;
+    let text = if count == 0 { UNCHANGED.to_owned() } else { text };
     Ok(Reply::done(
         Link::to("topic-configs").with("name", topic),
         text,
