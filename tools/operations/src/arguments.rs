@@ -1,7 +1,6 @@
 //! Parsers of the values that several operations take.
 
-use crate::duration::parse_ago;
-use crate::{bare_time, time};
+pub use crate::typed_time::{parse_any_time, parse_time};
 
 /// Parses `KEY=VALUE`. The value may be empty, and may contain `=`.
 pub fn parse_pair(text: &str) -> Result<(String, String), String> {
@@ -52,15 +51,6 @@ pub fn parse_replica_assignment(text: &str) -> Result<ReplicaAssignment, String>
     partitions.map(ReplicaAssignment).ok_or_else(wrong)
 }
 
-pub fn parse_time(text: &str) -> Result<i64, String> {
-    if let Ok(number @ 0..) = text.parse() {
-        return bare_time::milliseconds(number);
-    }
-    time::parse(text)
-        .or_else(|| parse_ago(text))
-        .ok_or_else(|| "expected a time like 2026-01-31T12:00:00Z or -1h, or ms since the epoch".to_owned())
-}
-
 pub fn parse_offset(text: &str) -> Result<i64, String> {
     match text.parse() {
         Ok(offset @ 0..) => Ok(offset),
@@ -99,13 +89,5 @@ mod tests {
         for wrong in ["", "1,", "1::2", "1:x", "-1"] {
             assert!(parsed(wrong).is_err(), "{wrong}");
         }
-    }
-
-    #[test]
-    fn times_are_ms_or_iso() {
-        assert_eq!(parse_time("1700000000000"), Ok(1_700_000_000_000));
-        assert_eq!(parse_time("2023-11-14T22:13:20Z"), Ok(1_700_000_000_000));
-        assert!(parse_time("1700000000").unwrap_err().contains("seconds"));
-        assert!(parse_time("-5").is_err() && parse_time("yesterday").is_err());
     }
 }

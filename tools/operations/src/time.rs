@@ -11,9 +11,14 @@ const EPOCH: Date = date(1970, 1, 1);
 /// Parses a date (`2026-01-31`), optionally with a time (`T12:00`, `T12:00:00`, `T12:00:00.000`). The time is
 /// in UTC, with or without `Z`, or has an offset (`+02:00`, `-0730`).
 pub fn parse(text: &str) -> Option<i64> {
+    parse_in_zone(text, 0)
+}
+
+/// Like [`parse`], but a time without a zone is this far ahead of UTC.
+pub(crate) fn parse_in_zone(text: &str, default_shift_ms: i64) -> Option<i64> {
     let (date, time) = text.split_once(['T', 't', ' ']).unwrap_or((text, "00:00"));
     let (clock, shift_ms) = match time.find(['Z', 'z', '+', '-']) {
-        None => (time, 0),
+        None => (time, default_shift_ms),
         Some(at) => (&time[..at], zone_ms(&time[at..])?),
     };
     // jiff also takes `20260131`, which callers read as milliseconds, a lone hour, and a leap second.
@@ -52,7 +57,8 @@ pub fn parse_duration(text: &str) -> Option<i64> {
     duration.as_millis().try_into().ok()
 }
 
-fn zone_ms(zone: &str) -> Option<i64> {
+/// How far `Z`, `+02:00` or `-0730` is ahead of UTC.
+pub(crate) fn zone_ms(zone: &str) -> Option<i64> {
     if zone.eq_ignore_ascii_case("z") {
         return Some(0);
     }

@@ -14,7 +14,7 @@ use clap::{Args, ValueEnum};
 use client::{AskError, Cluster, FetchConfig, Isolation, Reader, Topic};
 use operations::Error;
 use operations::records::{
-    Case, FieldFilter, Filter, Matcher, OffsetTarget, Ranges, TextSearch, parse_offset_target,
+    Case, FieldFilter, Filter, Matcher, OffsetTarget, Ranges, TextSearch, parse_offset_target, parse_start,
 };
 use operations::schema::{Decoder, Parts, Registry};
 use regex::Regex;
@@ -36,8 +36,9 @@ pub struct Consume {
     #[arg(long, short)]
     regex: bool,
     /// Where to start in each partition: earliest, latest, an offset, the last N records (-10), an age (-90s, -15m, -1h, -7d), or a
-    /// time (2026-01-31T12:00:00Z, or @ms since the epoch). With --group, this applies only to partitions without a committed offset.
-    #[arg(long, short = 'o', value_name = "WHERE", default_value = "earliest", allow_hyphen_values = true, value_parser = parse_offset_target)]
+    /// past time (2026-01-31T13:00+01:00, in UTC without a zone, or @ms since the epoch). With --group, this applies only to partitions
+    /// without a committed offset.
+    #[arg(long, short = 'o', value_name = "WHERE", default_value = "earliest", allow_hyphen_values = true, value_parser = parse_start)]
     from: OffsetTarget,
     /// Stop before this position, or at the current end if that comes first. It is written as for --from.
     #[arg(long, value_name = "WHERE", allow_hyphen_values = true, value_parser = parse_offset_target)]
@@ -87,7 +88,8 @@ pub struct Consume {
     /// that cannot be decoded is printed as it is, with a warning, and the exit code at the end is 1.
     #[arg(long, short = 'd', value_parser = one_of::<Parts>(), value_name = "PARTS", num_args = 0..=1, require_equals = true, default_missing_value = "all")]
     decode: Option<Parts>,
-    /// The records have ids of this context of the registry. Each context counts its own ids.
+    /// The records have ids of this context of the registry. Each context counts its own ids [default: the context
+    /// in which TOPIC-key or TOPIC-value has the id, or else the default context].
     #[arg(long, value_name = "NAME", requires = "decode")]
     schema_context: Option<String>,
     /// With --json, each record is one JSON object: topic, partition, offset, timestamp, key, value, headers.

@@ -18,7 +18,7 @@ use std::pin::pin;
 use clap::Args;
 use client::{Cluster, Isolation, Producer};
 use futures_util::future::{Either, select};
-use operations::records::{Filter, OffsetTarget, parse_offset_target};
+use operations::records::{Filter, OffsetTarget, parse_offset_target, parse_start};
 use operations::schema::Translation;
 use serde_json::json;
 
@@ -61,7 +61,7 @@ pub struct CopyTopic {
     to_command_config: Option<PathBuf>,
     /// Where the first run starts in each partition: earliest (the default), latest, an offset, the last N records (-10), an age
     /// (-1h), or a time (2026-01-31T12:00:00Z).
-    #[arg(long, short = 'o', value_name = "WHERE", allow_hyphen_values = true, value_parser = parse_offset_target)]
+    #[arg(long, short = 'o', value_name = "WHERE", allow_hyphen_values = true, value_parser = parse_start)]
     from: Option<OffsetTarget>,
     /// Stop before this position, or at the current end if that comes first. It is written as for --from.
     #[arg(long, value_name = "WHERE", default_value = "latest", allow_hyphen_values = true, value_parser = parse_offset_target)]
@@ -115,6 +115,9 @@ impl CopyTopic {
         let topic = source_topic::find(from, &self.source, IfMissing::Fail).await?;
         let source = Side::new(from, topic).await?;
         let name = self.destination.as_ref().unwrap_or(&self.source);
+        if !to.has_topic(name).await? {
+            resume::check_first_range(&source, self).await?;
+        }
         let destination = destination::prepare(&source, to, name).await?;
         let link = Link::new(source, destination, self.group.clone());
         let mut ids = match self.has_other_cluster() && !self.keep_schema_ids {
@@ -130,6 +133,7 @@ impl CopyTopic {
         };
         let transfer = Transfer::new(&link, &producer, start.checkpoints, ends, self.append);
         let outcome = self.until_signal(&transfer, &mut ids).await;
+        let partitions = transfer.partitions();
         let Copied { records, bytes } = transfer.finish();
         let copied = format!("{} ({})", progress::records(records), number::bytes(bytes));
         outcome.map_err(|cause| CliError::Explained {
@@ -153,7 +157,10 @@ impl CopyTopic {
         let schemas: Vec<_> = schemas.iter().map(to_json).collect();
         output::emit(
             self.target.json,
-            || json!({"source": self.source, "destination": name, "group": link.group, "resumed": is_resumed, "records": records, "bytes": bytes, "schemas": schemas}),
+            || {
+                json!({"source": self.source, "destination": name, "group": link.group, "resumed": is_resumed,
+                    "records": records, "bytes": bytes, "schemas": schemas, "partitions": partitions})
+            },
             || match is_resumed {
                 true => format!("continued the copy from {} to {name} with {copied}", self.source),
                 false => format!("copied {copied} from {} to {name}", self.source),

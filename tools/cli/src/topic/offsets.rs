@@ -5,7 +5,7 @@ use client::{OffsetSpec, list_offsets};
 use serde_json::json;
 
 use crate::CliError;
-use crate::arguments::{TopicPartitions, parse_time, parse_topic_partitions};
+use crate::arguments::{TopicPartitions, parse_any_time, parse_topic_partitions};
 use crate::output::{self, Table};
 use crate::target::Target;
 
@@ -15,7 +15,7 @@ pub struct Offsets {
     #[arg(value_name = "TOPIC[:PARTITION,..]", value_parser = parse_topic_partitions)]
     topic: TopicPartitions,
     /// Show the first offset at or after this time instead (ISO 8601, ms since the epoch, or -1h for an hour ago).
-    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_time)]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_any_time)]
     at: Option<i64>,
     #[command(flatten)]
     target: Target,

@@ -1,8 +1,10 @@
 //! The parts of `consume` and `produce` that the console's pages of records share: positions, filters, and records as JSON.
 
+pub(crate) mod counter;
 mod draft;
 mod escape;
 mod field_filter;
+mod json_escapes;
 mod json_line;
 mod json_path;
 mod json_record;
@@ -20,7 +22,7 @@ pub use json_line::{decoded_json_line, json_line};
 pub use json_record::{Header, JsonRecord};
 pub use matcher::Matcher;
 pub use needle::Case;
-pub use offset_target::{Filter, OffsetTarget, parse_offset_target};
+pub use offset_target::{Filter, OffsetTarget, parse_offset_target, parse_start};
 pub use placement::tombstone_warning;
 pub use ranges::Ranges;
 pub use text_search::TextSearch;

@@ -1,23 +1,18 @@
 //! `--from` and `--until`: a position in each partition of a topic.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 use client::{
-    AskError, Cluster, FetchConfig, FetchedBatch, Isolation, OffsetSpec, Reader, Topic, TransactionOutcome,
-    list_offsets,
+    AskError, Cluster, FetchedBatch, Isolation, OffsetSpec, Reader, Topic, TransactionOutcome, list_offsets,
 };
 use engine::batch::Record;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use types::LeanCollect;
 
-use crate::duration::parse_ago;
 use crate::records::Matcher;
+use crate::records::counter::{Counter, PARTITIONS_AT_ONCE};
 use crate::schema::{DecodedRecord, Decoder};
-use crate::{bare_time, time};
-
-/// Partitions that are searched for their last records at the same time. Each holds up to a megabyte.
-const SEARCHES_MAX: usize = 16;
+use crate::{bare_time, typed_time};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OffsetTarget {
@@ -41,31 +36,24 @@ pub struct Filter<'a> {
 }
 
 pub fn parse_offset_target(text: &str) -> Result<OffsetTarget, String> {
-    let number = |text: &str| text.parse::<i64>().ok().filter(|number| *number >= 0);
-    let target = match text {
-        "earliest" | "beginning" | "start" => Some(OffsetTarget::Earliest),
-        "latest" | "end" => Some(OffsetTarget::Latest),
-        _ => match text.strip_prefix('@') {
-            Some(time) => (number(time).map(bare_time::milliseconds).transpose()?)
-                .or_else(|| parse_ago(time))
-                .map(OffsetTarget::Time),
-            None => (text
-                .strip_prefix('-')
-                .and_then(|count| count.parse().ok())
-                .map(OffsetTarget::Last))
-            .or_else(|| number(text).map(OffsetTarget::Offset))
-            .or_else(|| {
-                parse_ago(text)
-                    .or_else(|| time::parse(text))
-                    .map(OffsetTarget::Time)
-            }),
-        },
-    };
-    target.ok_or_else(|| {
-        "expected earliest, latest, an offset, -N for the last N records, an age like -1h, or a time like 2026-01-31T12:00:00Z or @MS; \
-         a range is --from A --until B"
-            .to_owned()
+    Ok(match text {
+        "earliest" | "beginning" | "start" => OffsetTarget::Earliest,
+        "latest" | "end" => OffsetTarget::Latest,
+        _ if let Some(Ok(count)) = text.strip_prefix('-').map(str::parse) => OffsetTarget::Last(count),
+        _ if let Ok(offset @ 0..) = text.parse() => OffsetTarget::Offset(offset),
+        _ => OffsetTarget::Time(typed_time::unambiguous(text)?.ok_or(
+            "expected earliest, latest, an offset, -N for the last N records, an age like -1h, or a time like 2026-01-31T12:00:00Z or @MS; \
+             a range is --from A --until B",
+        )?),
     })
+}
+
+/// Where reading begins. From a time in the future, it would begin at the end, with records from before that time.
+pub fn parse_start(text: &str) -> Result<OffsetTarget, String> {
+    match parse_offset_target(text)? {
+        OffsetTarget::Time(ms) => typed_time::check_past(ms, reactor::wall_ms()).map(OffsetTarget::Time),
+        target => Ok(target),
+    }
 }
 
 impl OffsetTarget {
@@ -113,16 +101,16 @@ impl OffsetTarget {
                         .into_iter()
                         .zip(ends)
                         .map(|((partition, start), (_, end))| async move {
-                            let search = Search {
+                            let counter = Counter {
                                 cluster,
                                 topic,
                                 partition,
                                 filter,
                             };
-                            Ok((partition, search.before_last(count, start..end).await?))
+                            Ok((partition, counter.before_last(count, start..end).await?))
                         });
                 stream::iter(searches)
-                    .buffer_unordered(SEARCHES_MAX)
+                    .buffer_unordered(PARTITIONS_AT_ONCE)
                     .try_collect()
                     .await
             }
@@ -146,50 +134,6 @@ impl OffsetTarget {
             }
         }
         Ok(ends)
-    }
-}
-
-/// Counts records in one partition. Offsets are no count: markers take some, and compaction leaves gaps.
-struct Search<'a> {
-    cluster: &'a Cluster,
-    topic: &'a Topic,
-    partition: i32,
-    filter: Filter<'a>,
-}
-
-impl Search<'_> {
-    /// Steps back from the end in growing windows, until they hold enough records.
-    async fn before_last(&self, mut missing: u64, log: Range<i64>) -> Result<i64, AskError> {
-        let mut width = i64::try_from(missing).unwrap_or(i64::MAX);
-        let mut start = log.end;
-        while missing > 0 && start > log.start {
-            let window = start.saturating_sub(width).max(log.start)..start;
-            let (found, _) = self.skip(window.clone(), u64::MAX).await?;
-            if found > missing {
-                return Ok(self.skip(window, found - missing).await?.1);
-            }
-            (missing, start, width) = (missing - found, window.start, width.saturating_mul(4));
-        }
-        Ok(start)
-    }
-
-    /// Passes at most `limit` records. Returns their number, and the offset of the next one.
-    async fn skip(&self, offsets: Range<i64>, limit: u64) -> Result<(u64, i64), AskError> {
-        let (mut count, mut next) = (0, None);
-        let end = offsets.end;
-        let mut reader = Reader::new(self.filter.isolation, FetchConfig::default());
-        reader.add(self.topic, self.partition, offsets);
-        while next.is_none() && !reader.is_done() {
-            let read = self.filter.read(self.cluster, &mut reader, |_, _, record, _| {
-                match count == limit {
-                    true => next = Some(record.offset.0),
-                    false => count += 1,
-                }
-                next.is_none()
-            });
-            read.await?;
-        }
-        Ok((count, next.unwrap_or(end)))
     }
 }
 
@@ -250,6 +194,8 @@ mod tests {
                 matches!(target, Ok(OffsetTarget::Time(ms)) if (before..=after).contains(&(ms + 3_600_000)))
             );
         }
+        assert!(parse_offset_target("9999-01-01").is_ok());
+        assert!(parse_start("9999-01-01").unwrap_err().contains("in the future"));
         for wrong in [
             "",
             "-",

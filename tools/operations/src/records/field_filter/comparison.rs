@@ -4,7 +4,8 @@ use std::cmp::Ordering;
 
 use schemas::value::{Decimal, Value};
 
-use super::moment::Moment;
+use super::moment::{Moment, split_default_zone};
+use crate::records::json_escapes::JsonEscapes;
 use crate::records::json_path::Leaf;
 use crate::records::needle::{Case, Needle, fold};
 
@@ -29,9 +30,12 @@ pub struct Word {
 pub struct Comparison {
     operator: Operator,
     text: Needle,
+    escapes: JsonEscapes,
     /// The nearest double, and the exact value.
     number: Option<(f64, Decimal)>,
     moment: Option<Moment>,
+    /// How far times without a zone are ahead of UTC.
+    shift_ms: i64,
     is_null: bool,
 }
 
@@ -42,14 +46,16 @@ impl Comparison {
             _ => Case::Ignore,
         };
         let bare = (!value.is_quoted).then_some(value.text.as_str());
+        let compares_times = !matches!(operator, Operator::Equal(Case::Match) | Operator::Contains);
+        let zoned = split_default_zone(&value.text).filter(|_| compares_times);
+        let (text, shift_ms) = zoned.unwrap_or((&value.text, 0));
         Comparison {
             operator,
-            text: Needle::new(value.text.as_bytes(), case),
+            text: Needle::new(text.as_bytes(), case),
+            escapes: JsonEscapes::of(text, case),
             number: bare.and_then(|text| text.parse().ok().zip(decimal(text))),
-            moment: match operator {
-                Operator::Equal(Case::Match) | Operator::Contains => None,
-                _ => Moment::parse(value.text.as_bytes()),
-            },
+            moment: Moment::parse(text.as_bytes(), shift_ms).filter(|_| compares_times),
+            shift_ms,
             is_null: bare.is_some_and(|text| text.eq_ignore_ascii_case("null")),
         }
     }
@@ -63,7 +69,7 @@ impl Comparison {
         };
         let order_in_time = self
             .moment
-            .and_then(|moment| Moment::parse(bytes)?.compare(moment));
+            .and_then(|moment| Moment::parse(bytes, self.shift_ms)?.compare(moment));
         // Protobuf's JSON has integers of 64 bits as strings, so a string is ordered as a number, too.
         let order = || match self.number {
             _ if order_in_time.is_some() => order_in_time,
@@ -75,7 +81,14 @@ impl Comparison {
             Operator::Equal(_) if order_in_time.is_some() => order().is_some_and(Ordering::is_eq),
             Operator::Equal(_) if self.number.is_some() && !is_text => order().is_some_and(Ordering::is_eq),
             Operator::Equal(_) => self.text.equals(bytes),
-            Operator::Contains => self.text.is_in(bytes),
+            // An object, a whole value and a header still have their escapes.
+            Operator::Contains => {
+                self.text.is_in(bytes)
+                    || self
+                        .escapes
+                        .resolve(bytes)
+                        .is_some_and(|bytes| self.text.is_in(&bytes))
+            }
             Operator::Less => order().is_some_and(Ordering::is_lt),
             Operator::LessOrEqual => order().is_some_and(Ordering::is_le),
             Operator::Greater => order().is_some_and(Ordering::is_gt),
@@ -89,10 +102,7 @@ impl Comparison {
             Operator::Equal(_) => self.number.is_none() && self.moment.is_none() && !self.is_null,
             operator => operator == Operator::Contains,
         };
-        let is_plain = |byte: &u8| matches!(byte, b' '..=b'~') && !b"\"\\/".contains(byte);
-        // JSON may write any character as an escape.
-        let has_escapes = || memchr::memmem::find(bytes, br"\u00").is_some();
-        !needs_text || !self.text.bytes().iter().all(is_plain) || self.text.is_in(bytes) || has_escapes()
+        !needs_text || self.text.is_in(bytes) || self.escapes.may_be_in(bytes)
     }
 
     fn order_of_number(&self, bytes: &[u8]) -> Option<Ordering> {

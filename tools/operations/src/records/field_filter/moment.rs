@@ -17,8 +17,17 @@ pub enum Moment {
     Counted(i128),
 }
 
+/// Splits `2026-01-31[+01:00]` into the time and the milliseconds by which the zone is ahead of UTC. That zone is for each side
+/// of a comparison that has none, so a date still equals a field with the same date.
+pub fn split_default_zone(text: &str) -> Option<(&str, i64)> {
+    let (time, zone) = text.strip_suffix(']')?.split_once('[')?;
+    time::parse(time)?;
+    Some((time, time::zone_ms(zone)?))
+}
+
 impl Moment {
-    pub fn parse(bytes: &[u8]) -> Option<Moment> {
+    /// A time without a zone is `shift_ms` ahead of UTC.
+    pub fn parse(bytes: &[u8], shift_ms: i64) -> Option<Moment> {
         if bytes.len() > TEXT_BYTES_MAX {
             return None;
         }
@@ -34,7 +43,7 @@ impl Moment {
             // Java's ZonedDateTime adds the zone's name to the offset, as in `+01:00[Europe/Oslo]`.
             let text = text.split_once('[').map_or(text, |(time, _)| time);
             return Some(Moment::Written(
-                i128::from(time::parse(text)?) * 1_000_000 + billionths % 1_000_000,
+                i128::from(time::parse_in_zone(text, shift_ms)?) * 1_000_000 + billionths % 1_000_000,
             ));
         }
         if !fraction.bytes().all(|byte| byte.is_ascii_digit()) {

@@ -43,7 +43,7 @@ fn takes(filter: &str, value: &str) -> bool {
 fn conditions_that_hold() {
     let filters = r#"status=paid; STATUS = "PAID"; status==Paid; status!==paid; status!=open; status~ai; status!~x; .status=paid
         amount>100; amount=120.5; amount<=1.205e2; amount>-1; id=9007199254740993; id>9007199254740992; total<1000; total=900
-        zip=01234; note='a "b", {c}'; note~"\"b\""; city=KÖLN; tag=ab; gift=false; coupon=null; absent=null; absent!=1; "a.b"=1
+        zip=01234; note='a "b", {c}'; note~"\"b\""; city=KÖLN; value~köln; tag=ab; gift=false; coupon=null; absent=null; absent!=1; "a.b"=1
         order_id=7; created>=2026-01-31; created<2026-01-31T12:01; customer.name="ada lovelace"; customer!=null; customer~ada
         items.sku=b; items[].count>4; items[0].sku=a; items.1.sku=b; items[2]=null; items.sku!=c; tags=y; value.status=paid
         key.shop=7; key~shop; header.trace.id=T1; headers.try>=3; header.absent=null; header.try!=4
@@ -92,6 +92,21 @@ fn times_are_compared_as_times() {
     assert!(takes("created=1769860800000 created<1769860801", ORDER));
     assert!(!takes("file=2026-01-31", r#"{"file":"1769817600.log"}"#));
     assert!(!takes("n=1769860800", r#"{"n":1769860800000}"#));
+}
+
+/// Breaks in production: the console's filter reads a time in another zone than its page shows, or misses a date.
+#[test]
+fn a_zone_in_brackets_is_that_of_both_sides() {
+    for at in [r#""2026-01-31T18:30:00Z""#, "1769884200000", r#""2026-02-01""#] {
+        let record = format!(r#"{{"at":{at}}}"#);
+        assert!(
+            takes("at=2026-02-01[+05:30] at<'2026-02-01 00:01[+05:30]'", &record),
+            "{at}"
+        );
+        assert!(!takes("at>2026-02-01[+05:30]", &record), "{at}");
+    }
+    assert!(!takes("at=2026-02-01T00:00+05:30", r#"{"at":"2026-02-01"}"#));
+    assert!(takes("file>2026-02-01[+05:30]", r#"{"file":"2026-02-01.log"}"#));
 }
 
 #[test]
