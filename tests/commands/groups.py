@@ -122,9 +122,9 @@ def members(t, groups):
         groups.await_stable("crew", 2)
         assert len(groups.json("remove-members", "crew", "--all")["removed"]) == 2
         groups.await_stable("crew", 2)
-        code, out, err = command([RINGLOG, "group", "remove-members", "crew", "--member", "x", "--instance", "b", *groups.target], check=False)
-        assert (code, out) == (1, "removed member b\n") and "member x: UNKNOWN_MEMBER_ID" in err and "1 of 2" in err, (code, out, err)
-        groups.await_stable("crew", 2)
+        before = groups.json("describe", "crew", "--members")["members"]
+        assert "member x: UNKNOWN_MEMBER_ID" in groups.refused("remove-members", "crew", "--member", "x", "--instance", "b")
+        assert {row["member"] for row in groups.json("describe", "crew", "--members")["members"]} == {row["member"] for row in before}
 
         assert "NON_EMPTY_GROUP" in groups.refused("reset-offsets", "crew", "--to-earliest", "--topic", TOPIC)
         stable = {found["group"]: found["state"] for found in groups.json("list", "--state", "stable")}
@@ -149,7 +149,7 @@ def offsets(t, groups):
         for to, expected in [
             (["--to-earliest"], start), (["--to-offset", "2"], {index: min(2, end) for index, end in ends.items()}), (["--to-current"], ends),
             (["--shift-by", "-1"], {index: max(end - 1, 0) for index, end in ends.items()}), (["--by-duration", "P1D"], start),
-            (["--by-duration", "PT0S"], ends), (["--to-datetime", "2020-01-01"], start), (["--to-datetime", "2100-01-01"], ends),
+            (["--by-duration", "PT0S"], ends), (["--to-datetime", "2020-01-01"], start), (["--to-datetime", "-0s"], ends),
         ]:
             assert after(*to, "--dry-run") == expected, to
             assert committed("bulk") == ends, to
@@ -175,6 +175,21 @@ def offsets(t, groups):
             said = command([RINGLOG, "group", "reset-offsets", group, "--from-file", str(file), "--dry-run", *groups.target])[2]
             assert "4711 is beyond the end of orders-0" in said and ("new group" in said) == (group == "blk"), said
 
+    with t.case("a change of several groups or topics changes none if one is refused"):
+        command([RINGLOG, "topic", "create", "former", *groups.target])
+        groups.text("reset-offsets", "mixed", "--to-earliest", "--topic", "former")
+        with groups.member("mixed", "one"):
+            groups.await_stable("mixed", 1)
+            for words, reason in [
+                (["delete", "bulk", "mixed"], "NON_EMPTY_GROUP"), (["delete", "bulk", "ghost"], "GROUP_ID_NOT_FOUND"),
+                (["delete-offsets", "mixed", "former", TOPIC], "GROUP_SUBSCRIBED_TO_TOPIC"),
+                (["delete-offsets", "bulk", TOPIC, "absent"], "UNKNOWN_TOPIC_OR_PARTITION"),
+                (["delete-offsets", "bulk", f"{TOPIC}:0,9"], "does not exist"),
+            ]:
+                assert reason in groups.refused(*words), words
+            assert committed("bulk") == start
+            assert [row["offset"] for row in groups.json("describe", "mixed", "--offsets")["offsets"] if row["topic"] == "former"] == [0]
+
     with t.case("group delete --all keeps groups with members"), groups.member("busy", "one"):
         groups.await_stable("busy", 1)
         assert {"bulk", "copy, 2"} <= set(groups.json("delete", "--all")["deleted"])
@@ -198,7 +213,7 @@ def share_groups(t, groups):
         assert {row["partition"]: row["lag"] for row in described["offsets"]} == ends, described
         for to, expected in [
             (["--to-latest"], ends), (["--to-offset", "2"], middle), (["--to-current"], start), (["--shift-by", "2"], middle),
-            (["--by-duration", "P1D"], start), (["--to-datetime", "2100-01-01"], ends),
+            (["--by-duration", "P1D"], start), (["--to-datetime", "-0s"], ends),
         ]:
             assert after(*to, "--dry-run") == expected, to
         assert offsets() == start
@@ -232,6 +247,8 @@ def bad_input(t, groups):
             (["reset-offsets", "g", "--from-file", "/nowhere.csv"], "cannot read /nowhere.csv"),
             (["reset-offsets", "g", "--shift-by", "1", "--topic", TOPIC], "has no committed offset to shift"),
             (["reset-offsets", "g", "--to-latest", "--topic", TOPIC, "--delete-internal-topic", TOPIC], "no internal topic of group g"),
+            (["reset-offsets", "g", "--to-datetime", "2100-01-01"], "in the future"),
+            (["reset-offsets", "g", "--to-datetime", "1200"], "expected a time"),
             (["describe", "g", "--type", "share"], "cannot be used with"),
         ]:
             assert reason in groups.refused(*words), (words, groups.refused(*words))

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
-use client::{Cluster, GroupType, Offsets};
+use client::{AskError, Cluster, Group, GroupType, Offsets};
+use operations::group::{OffsetChanges, checks};
 use serde_json::json;
 use types::LeanCollect;
 
@@ -39,35 +40,44 @@ impl DeleteOffsets {
     async fn delete(&self, cluster: &Cluster) -> Result<Table, CliError> {
         let found = cluster.group(&self.group).await?;
         let committed = cluster.committed_offsets(&self.group, found.kind).await?;
-        let partitions = match self.all_topics {
-            true => {
-                let keys = committed.keys().filter(|(topic, _)| found.is_input(topic));
-                keys.cloned().lean_collect()
-            }
-            false => self.named(&committed),
-        };
+        let is_share = found.kind == GroupType::Share;
+        if is_share && self.topics.iter().any(|topic| topic.partitions.is_some()) {
+            let text = format!("group {} is a share group: name whole topics", self.group);
+            return Err(CliError::Usage(text));
+        }
+        let topics = self.partitions(cluster, &found, &committed).await?;
+        let names: BTreeSet<String> = topics.keys().cloned().lean_collect();
+        names
+            .iter()
+            .try_for_each(|topic| checks::unsubscribed(&found, topic))?;
+        checks::readable(cluster, &names).await?;
+
+        let keys = topics
+            .iter()
+            .flat_map(|(topic, partitions)| partitions.iter().map(|partition| (topic.clone(), *partition)));
+        let partitions: BTreeSet<(String, i32)> = keys.lean_collect();
+        let count = partitions
+            .iter()
+            .filter(|key| committed.contains_key(key))
+            .count();
+        let mut changes = OffsetChanges::default();
+        changes.add("", &partitions, &committed, &Offsets::new());
         let change = format!(
-            "Delete {} of the offsets of group {}",
-            partitions.len(),
+            "Delete {count} of the offsets of group {} ({changes})",
             self.group
         );
         self.confirm.ask(cluster, &change)?;
-        if found.kind != GroupType::Share {
-            // A topic without offsets is asked for, too: the broker says whether it exists.
-            let named = self.topics.iter().map(|asked| (asked.topic.clone(), Vec::new()));
-            let mut topics: BTreeMap<String, Vec<i32>> = named.lean_collect();
-            for (topic, partition) in &partitions {
-                topics.entry(topic.clone()).or_default().push(*partition);
-            }
-            cluster.delete_offsets(&self.group, &topics).await?;
-        } else if self.topics.iter().any(|topic| topic.partitions.is_some()) {
-            let text = format!("group {} is a share group: name whole topics", self.group);
-            return Err(CliError::Usage(text));
-        } else {
-            let named = self.topics.iter().map(|topic| topic.topic.clone());
-            let known = partitions.iter().map(|(topic, _)| topic.clone());
-            let topics: BTreeSet<String> = named.chain(known).lean_collect();
-            cluster.delete_share_offsets(&self.group, &topics).await?;
+        let outcome = match is_share {
+            true => cluster.delete_share_offsets(&self.group, &names).await,
+            false => cluster.delete_offsets(&self.group, &topics).await,
+        };
+        if let Err(cause) = outcome {
+            let group = (&*self.group, found.kind);
+            return Err(
+                OffsetChanges::explain(cluster, group, &partitions, &committed, Vec::new(), cause)
+                    .await
+                    .into(),
+            );
         }
         let mut table = Table::new(["TOPIC", "PARTITION", "OFFSET BEFORE"]);
         for key in partitions {
@@ -76,18 +86,39 @@ impl DeleteOffsets {
         Ok(table)
     }
 
-    fn named(&self, committed: &Offsets) -> BTreeSet<(String, i32)> {
-        let named = self.topics.iter().flat_map(|asked| {
-            let all = || {
-                let of_topic = committed.keys().filter(|(topic, _)| *topic == asked.topic);
-                of_topic.map(|(_, partition)| *partition).collect()
-            };
-            let partitions: Vec<i32> = asked.partitions.clone().unwrap_or_else(all);
-            let topic = asked.topic.clone();
-            partitions
+    /// The partitions whose offsets are deleted. All of them exist.
+    async fn partitions(
+        &self,
+        cluster: &Cluster,
+        group: &Group,
+        committed: &Offsets,
+    ) -> Result<BTreeMap<String, Vec<i32>>, AskError> {
+        let mut with_offsets: BTreeMap<String, Vec<i32>> = BTreeMap::new();
+        for (topic, partition) in committed.keys() {
+            with_offsets.entry(topic.clone()).or_default().push(*partition);
+        }
+        let mut chosen: BTreeMap<String, Vec<i32>> = BTreeMap::new();
+        for (topic, partitions) in with_offsets.iter().filter(|_| self.all_topics) {
+            // offsets outlive their topic for a while
+            if group.is_input(topic) && cluster.has_topic(topic).await? {
+                chosen.insert(topic.clone(), partitions.clone());
+            }
+        }
+        for asked in &self.topics {
+            let topic = cluster.topic(&asked.topic).await?;
+            let chosen = chosen.entry(asked.topic.clone()).or_default();
+            for partition in asked
+                .partitions
+                .as_ref()
+                .or(with_offsets.get(&asked.topic))
                 .into_iter()
-                .map(move |partition| (topic.clone(), partition))
-        });
-        named.lean_collect()
+                .flatten()
+            {
+                if !chosen.contains(partition) {
+                    chosen.push(topic.partition(*partition)?.index);
+                }
+            }
+        }
+        Ok(chosen)
     }
 }

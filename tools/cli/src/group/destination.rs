@@ -26,13 +26,13 @@ pub struct Destination {
     /// To this offset.
     #[arg(long, value_name = "OFFSET", value_parser = parse_offset)]
     to_offset: Option<i64>,
-    /// To the first record at or after a time (ISO 8601, ms since the epoch, or -1h for an hour ago).
+    /// To the first record at or after a past time (ISO 8601, in UTC without a zone; ms since the epoch; or -1h for an hour ago).
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = Parsed::by(parse_time))]
     to_datetime: Option<Parsed<i64>>,
     /// To the first record of the last days, hours, minutes and seconds (ISO 8601, e.g. P1DT6H or PT30M).
     #[arg(long, value_name = "DURATION", value_parser = Parsed::by(parse_duration))]
     by_duration: Option<Parsed<i64>>,
-    /// Forward by a number of records, or back if it is negative.
+    /// Forward by a number of records, or back if it is negative. Transaction markers and gaps do not count.
     #[arg(long, value_name = "RECORDS", allow_hyphen_values = true)]
     shift_by: Option<i64>,
     /// Keep committed offsets within the partition. Partitions without one get their end.

@@ -9,6 +9,7 @@ mod lag;
 mod lags;
 mod list;
 mod removal;
+mod rights;
 mod share_offsets;
 mod survey;
 mod time_lag;

@@ -1,8 +1,10 @@
 //! `ringlog group delete`.
 
 use serde_json::json;
+use types::AclOperation;
 
-use super::obsolete::Obsolete;
+use super::checks;
+use super::obsolete::{Obsolete, steps};
 use super::selection::Selection;
 use crate::{Answer, Context, Error, FLATTEN, listed, request};
 
@@ -18,6 +20,15 @@ impl Delete {
     async fn ask(&self, cluster: &Context<'_>) -> Result<Answer<()>, Error> {
         // `--all` leaves out groups with members.
         let groups = self.selection.names(cluster, &["Empty".to_owned()]).await?;
+        let mut found = Vec::new();
+        for group in &groups {
+            found.push(match self.delete_all_internal_topics {
+                true => cluster.group(group).await?,
+                false => cluster.visible_group(group).await?,
+            });
+        }
+        found.iter().try_for_each(checks::inactive)?;
+        checks::allowed(cluster, &found, AclOperation::Delete).await?;
         if !groups.is_empty() {
             let with = match self.delete_all_internal_topics {
                 true => "all offsets and internal topics",
@@ -25,20 +36,16 @@ impl Delete {
             };
             (cluster.confirm)(&format!("Delete {} with {with}", listed("group", &groups)))?;
         }
-        let mut topics = Vec::new();
-        for group in &groups {
-            let obsolete = match self.delete_all_internal_topics {
-                true => {
-                    let found = cluster.group(group).await?;
-                    Some(Obsolete::find(Some(&found), group, true, &[])?)
-                }
-                false => None,
-            };
-            cluster.delete_group(group).await?;
-            (cluster.report)(&format!("deleted group {group}"));
-            if let Some(obsolete) = obsolete {
-                topics.extend(obsolete.delete(cluster).await?);
+        let (mut deleted, mut topics) = (Vec::new(), Vec::new());
+        for group in &found {
+            let obsolete = Obsolete::find(Some(group), &group.id, self.delete_all_internal_topics, &[])?;
+            let mut outcome = cluster.delete_group(&group.id).await;
+            if outcome.is_ok() {
+                (cluster.report)(&format!("deleted group {}", group.id));
+                deleted.push(group.id.clone());
+                outcome = obsolete.delete(cluster, &mut topics).await;
             }
+            outcome.map_err(|cause| Error::after(&steps("deleted", &deleted, &topics), cause))?;
         }
         let json = match self.delete_all_internal_topics {
             true => json!({"deleted": groups, "deleted_topics": topics}),

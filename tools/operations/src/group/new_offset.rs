@@ -17,7 +17,8 @@ pub struct PartitionOffsets {
     pub first: i64,
     pub end: i64,
     pub before: Option<i64>,
-    pub at_time: Option<i64>,
+    /// The result of the search for a time, or of the count for a shift.
+    pub found: Option<i64>,
 }
 
 impl PartitionOffsets {
@@ -33,10 +34,18 @@ impl PartitionOffsets {
             To::Latest => self.end,
             To::Offset(offset) => offset,
             // no record is that late: use the end
-            To::Time(_) => self.at_time.filter(|offset| *offset >= 0).unwrap_or(self.end),
-            To::Shift(records) => self.before?.saturating_add(records),
+            To::Time(_) => self.found.filter(|offset| *offset >= 0).unwrap_or(self.end),
+            To::Shift(records) => self.found.unwrap_or(self.before?.saturating_add(records)),
             To::Current => self.before.unwrap_or(self.end),
         })
+    }
+
+    /// The offset from which a shift counts, and the records that it counts. Each offset outside of the partition counts as a record.
+    /// `None` if the offsets alone decide: no partition has more records than offsets.
+    pub fn shift_within(self, records: i64) -> Option<(i64, i64)> {
+        let (before, nearest) = (self.before?, self.before?.saturating_add(records));
+        let from = before.min(self.end).max(self.first);
+        (records != 0 && self.first < nearest && nearest < self.end).then(|| (from, nearest - from))
     }
 }
 
@@ -52,7 +61,7 @@ mod tests {
             first: 10,
             end: 100,
             before: Some(50),
-            at_time: Some(60),
+            found: Some(60),
         };
         let targets = [
             To::Earliest,
@@ -68,9 +77,26 @@ mod tests {
             [10, 100, 70, 10, 100, 60, 50]
         );
         let shifts = [To::Shift(7), To::Shift(-7), To::Shift(-1000), To::Shift(i64::MAX)];
-        assert_eq!(shifts.map(|to| partition.target(to).unwrap()), [57, 43, 10, 100]);
+        let uncounted = PartitionOffsets {
+            found: None,
+            ..partition
+        };
+        assert_eq!(shifts.map(|to| uncounted.target(to).unwrap()), [57, 43, 10, 100]);
+        assert_eq!(partition.target(To::Shift(7)), Some(60));
+        assert_eq!(
+            [7, -7, 0, -40, i64::MAX].map(|records| partition.shift_within(records)),
+            [Some((50, 7)), Some((50, -7)), None, None, None]
+        );
+        let expired = PartitionOffsets {
+            before: Some(4),
+            ..partition
+        };
+        assert_eq!(
+            [6, 8].map(|records| expired.shift_within(records)),
+            [None, Some((10, 2))]
+        );
         let late = PartitionOffsets {
-            at_time: Some(-1),
+            found: Some(-1),
             ..partition
         };
         assert_eq!(late.target(To::Time(1)), Some(100));

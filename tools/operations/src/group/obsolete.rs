@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use client::{AskError, Group};
 use types::LeanCollect;
 
-use crate::{Context, Error};
+use crate::{Context, Error, listed};
 
 /// Internal topics to delete with the offsets of a group, or with the group.
 #[derive(Default)]
@@ -27,9 +27,8 @@ impl Obsolete {
         }))
     }
 
-    /// Returns the topics that existed.
-    pub async fn delete(self, cluster: &Context<'_>) -> Result<Vec<String>, AskError> {
-        let mut deleted = Vec::new();
+    /// Adds the topics that existed to `deleted`, also if a later one fails.
+    pub async fn delete(self, cluster: &Context<'_>, deleted: &mut Vec<String>) -> Result<(), AskError> {
         for topic in self.0 {
             if cluster.has_topic(&topic).await? {
                 cluster.delete_topic(&topic).await?;
@@ -37,6 +36,16 @@ impl Obsolete {
                 deleted.push(topic);
             }
         }
-        Ok(deleted)
+        Ok(())
     }
+}
+
+/// The steps of a command that has changed these groups, as `verb` says, and has deleted these topics.
+pub fn steps(verb: &str, groups: &[String], topics: &[String]) -> Vec<String> {
+    let step =
+        |verb, kind, names: &[String]| (!names.is_empty()).then(|| format!("{verb} {}", listed(kind, names)));
+    step(verb, "group", groups)
+        .into_iter()
+        .chain(step("deleted", "topic", topics))
+        .collect()
 }

@@ -1,6 +1,6 @@
 //! `ringlog group remove-members`.
 
-use client::{AskError, Cluster, Member, MemberName, refused};
+use client::{AskError, Cluster, Group, Member, MemberName, refused};
 use serde_json::json;
 use types::ErrorCode;
 
@@ -56,7 +56,11 @@ impl Members {
         if !self.all {
             let ids = self.ids.iter().cloned().map(MemberName::Dynamic);
             let instances = self.instances.iter().cloned().map(MemberName::Static);
-            return Ok(ids.chain(instances).collect());
+            let named = Vec::from_iter(ids.chain(instances));
+            if named.len() > 1 {
+                check_known(&cluster.visible_group(group).await?, &named)?;
+            }
+            return Ok(named);
         }
         let found = cluster.group(group).await?;
         if found.is_dead() {
@@ -67,5 +71,23 @@ impl Members {
             None => MemberName::Dynamic(member.id),
         };
         Ok(found.members.into_iter().map(name).collect())
+    }
+}
+
+/// A misspelled name must not leave the other members removed.
+fn check_known(group: &Group, names: &[MemberName]) -> Result<(), AskError> {
+    let is_known = |name: &&MemberName| {
+        group.members.iter().any(|member| match name {
+            MemberName::Dynamic(id) => member.id == *id,
+            MemberName::Static(instance) => member.instance_id.as_ref() == Some(instance),
+        })
+    };
+    match names.iter().find(|name| !group.hides_members && !is_known(name)) {
+        Some(name) => refused(
+            format!("member {}", name.id()),
+            ErrorCode::UnknownMemberId.code(),
+            None,
+        ),
+        None => Ok(()),
     }
 }

@@ -2,17 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use client::{AskError, Cluster, Group, GroupType, OffsetSpec, Offsets, list_offsets, refused};
+use client::{AskError, Cluster, Group, GroupType, OffsetSpec, Offsets, list_offsets};
 use serde_json::json;
-use types::ErrorCode;
+use types::{AclOperation, ErrorCode, LeanCollect};
 
 use super::destination::Destination;
 use super::new_offset::{PartitionOffsets, To};
-use super::obsolete::Obsolete;
+use super::obsolete::{Obsolete, steps};
+use super::offset_changes::OffsetChanges;
 use super::offsets_file::OffsetsFile;
 use super::selection::Selection;
+use super::{checks, shift};
 use crate::arguments::TopicPartitions;
-use crate::{Answer, Context, Error, FLATTEN, Parsed, Table, bare_time, listed, request};
+use crate::{Answer, Context, Error, FLATTEN, Parsed, Table, bare_time, listed, number, request, time};
 
 request! {
     #[derive(Default)]
@@ -63,8 +65,26 @@ impl ResetOffsets {
             true => ", and delete internal topics,",
             false => "",
         };
+        let mut changes = OffsetChanges::default();
+        for plan in plans {
+            let prefix = if plans.len() > 1 {
+                format!("{} ", plan.group)
+            } else {
+                String::new()
+            };
+            changes.add(&prefix, plan.after.keys(), &plan.before, &plan.after);
+        }
+        // The age shows a time that was meant in another zone.
+        let time = self.to.to_datetime.as_ref().map_or_else(String::new, |ms| {
+            let age = u64::try_from(reactor::wall_ms().saturating_sub(ms.value)).unwrap_or(0);
+            format!(
+                " by those of {}, {} ago",
+                time::format(ms.value),
+                number::age(age)
+            )
+        });
         format!(
-            "Replace {count} of the offsets of {}{also}",
+            "Replace {count} of the offsets of {}{time} ({changes}){also}",
             listed("group", &groups)
         )
     }
@@ -72,13 +92,9 @@ impl ResetOffsets {
     async fn ask(&self, cluster: &Context<'_>) -> Result<Answer<Vec<Plan>>, Error> {
         let mut plans = self.plans(cluster, self.to.listed().as_ref()).await?;
         if !self.dry_run && !plans.is_empty() {
+            check(cluster, &plans).await?;
             (cluster.confirm)(&self.change(&plans))?;
-            for plan in &mut plans {
-                if !plan.after.is_empty() {
-                    cluster.set_offsets(&plan.group, plan.kind, &plan.after).await?;
-                }
-                std::mem::take(&mut plan.obsolete).delete(cluster).await?;
-            }
+            apply(cluster, &mut plans).await?;
         }
         let mut warnings = Vec::from_iter(plans.iter().flat_map(Plan::warnings));
         if plans.is_empty() && self.to.from_file.is_some() {
@@ -117,12 +133,6 @@ impl ResetOffsets {
         let mut plans = Vec::new();
         for group in groups {
             plans.push(self.plan(cluster, group, file).await?);
-        }
-        if !self.dry_run {
-            // First all checks: otherwise an active group would leave the ones before it changed.
-            for plan in &plans {
-                check_inactive(cluster, &plan.group).await?;
-            }
         }
         Ok(plans)
     }
@@ -181,20 +191,29 @@ impl ResetOffsets {
             if let To::Offset(offset) = to {
                 bare_time::check_offset(&topic, offset, end.values().copied())?;
             }
-            let at_time = match to {
-                To::Time(time) => {
-                    list_offsets(cluster, &topic, &partitions, OffsetSpec::AtTimestamp(time)).await?
-                }
-                _ => BTreeMap::new(),
-            };
-            for (partition, end) in end {
-                let key = (topic.clone(), partition);
+            let known = end.into_iter().map(|(partition, end)| {
                 let offsets = PartitionOffsets {
                     first: first.get(&partition).copied().unwrap_or(0),
                     end,
-                    before: before.get(&key).copied(),
-                    at_time: at_time.get(&partition).copied(),
+                    before: before.get(&(topic.clone(), partition)).copied(),
+                    found: None,
                 };
+                (partition, offsets)
+            });
+            let known: BTreeMap<i32, PartitionOffsets> = known.lean_collect();
+            let searched = match to {
+                To::Time(time) => {
+                    // negative times have other meanings in the protocol
+                    list_offsets(cluster, &topic, &partitions, OffsetSpec::AtTimestamp(time.max(0))).await?
+                }
+                To::Shift(records) => {
+                    shift::count(cluster, &cluster.topic(&topic).await?, &known, records).await?
+                }
+                _ => BTreeMap::new(),
+            };
+            for (partition, mut offsets) in known {
+                let key = (topic.clone(), partition);
+                offsets.found = searched.get(&partition).copied();
                 let to = match listed.and_then(|listed| listed.get(&key)) {
                     Some(offset) => To::Offset(*offset),
                     None => to,
@@ -259,13 +278,42 @@ fn by_topic<'a>(partitions: impl Iterator<Item = &'a (String, i32)>) -> BTreeMap
     by_topic
 }
 
-async fn check_inactive(cluster: &Cluster, group: &str) -> Result<(), AskError> {
-    match cluster.group(group).await {
-        Ok(found) if !found.members.is_empty() => {
-            refused(format!("group {group}"), ErrorCode::NonEmptyGroup.code(), None)
+async fn check(cluster: &Cluster, plans: &[Plan]) -> Result<(), AskError> {
+    let mut groups = Vec::new();
+    for plan in plans {
+        match cluster.group(&plan.group).await {
+            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => {}
+            found => groups.push(found?),
         }
-        Ok(_) => Ok(()),
-        Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Ok(()),
-        Err(error) => Err(error),
     }
+    groups.iter().try_for_each(checks::inactive)?;
+    checks::allowed(cluster, &groups, AclOperation::Read).await?;
+    let topics = plans.iter().flat_map(|plan| plan.after.keys());
+    checks::readable(cluster, &topics.map(|(topic, _)| topic.clone()).lean_collect()).await
+}
+
+async fn apply(cluster: &Context<'_>, plans: &mut [Plan]) -> Result<(), Error> {
+    let (mut reset, mut deleted) = (Vec::new(), Vec::new());
+    for plan in plans {
+        if !plan.after.is_empty() {
+            if let Err(cause) = cluster.set_offsets(&plan.group, plan.kind, &plan.after).await {
+                let (group, done) = ((&*plan.group, plan.kind), steps("reset", &reset, &deleted));
+                return Err(OffsetChanges::explain(
+                    cluster,
+                    group,
+                    plan.after.keys(),
+                    &plan.before,
+                    done,
+                    cause,
+                )
+                .await);
+            }
+            reset.push(plan.group.clone());
+        }
+        let outcome = std::mem::take(&mut plan.obsolete)
+            .delete(cluster, &mut deleted)
+            .await;
+        outcome.map_err(|cause| Error::after(&steps("reset", &reset, &deleted), cause))?;
+    }
+    Ok(())
 }

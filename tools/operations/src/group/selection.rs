@@ -1,5 +1,7 @@
 //! The groups that a command works on.
 
+use std::collections::BTreeSet;
+
 use client::{AskError, Cluster};
 
 use crate::{OPERAND, request};
@@ -29,10 +31,16 @@ impl Selection {
         }
     }
 
-    /// The names of the groups. `states` limits what `--all` selects; empty: every state.
+    /// The names of the groups, each once. `states` limits what `--all` selects; empty: every state.
     pub async fn names(&self, cluster: &Cluster, states: &[String]) -> Result<Vec<String>, AskError> {
         if !self.all {
-            return Ok(self.groups.clone());
+            let mut named = BTreeSet::new();
+            return Ok(self
+                .groups
+                .iter()
+                .filter(|group| named.insert(*group))
+                .cloned()
+                .collect());
         }
         let groups = cluster.groups(states, &self.types).await?.into_iter();
         let selected = groups
