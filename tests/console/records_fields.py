@@ -84,7 +84,8 @@ def filters(t, page, tools):
         show(page, "records?topic=sales-avro")
         page.get_by_role("link", name="Follow").click()
         page.get_by_label("Fields", exact=True).fill(f"a=1 ({MARKUP}")
-        page.get_by_role("button", name="Find").click()
+        with page.expect_navigation():
+            page.get_by_role("button", name="Find").click()
         expect(page.get_by_role("alert")).to_contain_text("invalid filter: parentheses")
         assert page.request.get("records?topic=sales-avro&filter=paid").status == 400
         assert "expected =" in tools.refusal("consume", "sales-avro", "--filter", "paid", code=2)

@@ -13,9 +13,10 @@ function stopSearch() {
   root.removeAttribute("data-searching");
 }
 
-function warnOfRecords(text) {
+function warnOfRecords(text, id) {
   if ([...document.getElementById("records-warnings").children].some((warning) => warning.textContent === text)) return;
   const banner = Object.assign(document.createElement("div"), { className: "banner warn", textContent: text });
+  if (id) banner.id = id;
   document.getElementById("records-warnings").append(banner);
 }
 
@@ -25,6 +26,8 @@ function addSearched(page) {
   const rows = [...page.getElementById("records").children];
   document.getElementById("records")[prepend === undefined ? "append" : "prepend"](...rows);
   const warnings = document.getElementById("records-warnings");
+  // The last request knows the fields of all records that were read.
+  document.getElementById("records-unseen")?.remove();
   const known = [...warnings.children].map((warning) => warning.textContent);
   warnings.append(...[...page.getElementById("records-warnings").children].filter((warning) => !known.includes(warning.textContent)));
   for (const id of ["records-none", onward]) document.getElementById(id).replaceWith(page.getElementById(id));
@@ -51,7 +54,8 @@ async function continueSearch() {
       const page = new DOMParser().parseFromString(await response.text(), "text/html");
       if (signal.aborted) return;
       if (!page.getElementById("records")) {
-        warnOfRecords(`The search has stopped: ${page.querySelector(".failure p")?.textContent ?? "reload the page."}`);
+        const reason = page.querySelector(".failure p, .records-query [role=alert]")?.textContent;
+        warnOfRecords(`The search has stopped: ${reason ?? "reload the page."}`);
         break;
       }
       addSearched(page);
@@ -116,7 +120,7 @@ class Tail {
 
   // Returns the reason of the end, if the server has named one.
   async read(signal) {
-    const response = await fetch(this.address, { signal, headers: { Accept: "application/json" } });
+    const response = await fetch(this.address, { signal, headers: { Accept: "application/json", ...AUTOMATIC } });
     if (!response.ok) return { ...(await response.json()).error, isFinal: response.status < 500 && response.status !== 429 };
     for await (const event of serverEvents(response)) {
       if (signal.aborted) break;
@@ -128,8 +132,13 @@ class Tail {
     return null;
   }
 
-  add({ rows, skipped, after }) {
+  add({ rows, skipped, after, unseen, field_warning: warning }) {
     this.address.searchParams.set("after", after);
+    this.address.searchParams.delete("unseen");
+    for (const name of unseen) this.address.searchParams.append("unseen", name);
+    const shown = document.getElementById("records-unseen");
+    if (shown?.textContent !== warning) shown?.remove();
+    if (warning) warnOfRecords(warning, "records-unseen");
     this.skipped += skipped;
     if (skipped) this.status.querySelector(".skipped").textContent = `skipped up to ${this.skipped.toLocaleString("en")} records`;
     if (!rows) return;
@@ -161,12 +170,6 @@ async function textToCopy(button) {
 
 // -- the page --
 
-// A wrong filter is refused inside the form, which keeps what the user has typed.
-async function refusalOf(query) {
-  const response = await fetch(`records-filter?${query}`, { headers: { Accept: "application/json" } });
-  return response.status === 400 ? (await response.json()).error.message : null;
-}
-
 document.addEventListener("click", (event) => {
   const copier = event.target.closest("[data-copy-from]");
   if (copier) copy(copier, textToCopy(copier));
@@ -184,14 +187,12 @@ document.addEventListener("change", (event) => {
 });
 
 // Links are shared, so empty fields stay out of the address. A tail goes on with the new filter.
-document.addEventListener("submit", async (event) => {
+document.addEventListener("submit", (event) => {
   if (!event.target.matches(".records-query")) return;
   event.preventDefault();
   const query = new URLSearchParams([...new FormData(event.target)].filter(([, value]) => value !== ""));
   if (!query.has("text")) query.delete("ignore-case");
-  const refusal = ["filter", "columns", "until"].some((name) => query.has(name)) && (await refusalOf(query).catch(() => null));
-  if (refusal) return Object.assign(event.target.querySelector("[role=alert]"), { textContent: refusal, hidden: false });
-  if (document.getElementById("records-tail") && !query.has("from") && !query.has("until")) query.set("live", "1");
+  if (query.has("from") || query.has("until")) query.delete("live");
   location.assign(`records?${query}`);
 });
 

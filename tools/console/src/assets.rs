@@ -22,6 +22,7 @@ const SCRIPT: &str = concat!(
     include_str!("../assets/time.js"),
     include_str!("../assets/chart.js"),
     include_str!("../assets/records.js"),
+    include_str!("../assets/groups.js"),
 );
 const ICON: &str = include_str!("../assets/icon.svg");
 

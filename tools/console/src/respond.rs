@@ -40,7 +40,7 @@ pub fn to(visit: &Visit, outcome: Outcome) -> Response {
                 .borrow_mut()
                 .take_if(|(address, _)| *address == here && !visit.is_refresh);
             let notice = notice.map(|(_, notice)| notice);
-            as_html(StatusCode::OK, frame::page(visit, &page, notice.as_ref()))
+            as_html(page.status, frame::page(visit, &page, notice.as_ref()))
         }
         Ok(Reply::Done { to, notice, json }) => {
             let to = to.to_string();

@@ -102,19 +102,37 @@ impl Matcher {
         self.text.as_ref()?.find(bytes)
     }
 
-    /// A warning if a record was rejected whose value could not be decoded, or if a filter names a field that no record had.
+    /// The names of the filters' fields that no record has had. `None` before the first record.
+    pub fn unseen_fields(&self) -> Option<Vec<String>> {
+        let names = || self.unseen.borrow().iter().map(FieldPath::name).collect();
+        self.has_read.get().then(names)
+    }
+
+    /// Goes on with a search whose earlier part has left these [`Matcher::unseen_fields`].
+    pub fn resume(&self, unseen_fields: &[&str]) {
+        self.has_read.set(true);
+        let is_unseen = |path: &FieldPath| unseen_fields.contains(&path.name().as_str());
+        self.unseen.borrow_mut().retain(is_unseen);
+    }
+
     pub fn warning(&self) -> Option<String> {
-        if let Some(why) = self.decoding_error.get() {
-            return Some(format!(
-                "matches may be missing, because some values could not be decoded by {why}"
-            ));
-        }
-        let name = self
-            .unseen
-            .borrow()
-            .first()
-            .filter(|_| self.has_read.get())?
-            .name();
+        self.decoding_warning().or_else(|| self.field_warning())
+    }
+
+    /// A warning if a record was rejected whose value could not be decoded.
+    pub fn decoding_warning(&self) -> Option<String> {
+        let why = self.decoding_error.get()?;
+        Some(format!(
+            "matches may be missing, because some values could not be decoded by {why}"
+        ))
+    }
+
+    /// A warning if a filter names a field that no record had, although all could be decoded. A later record can end it.
+    pub fn field_warning(&self) -> Option<String> {
+        let unseen = self
+            .unseen_fields()
+            .filter(|_| self.decoding_error.get().is_none())?;
+        let name = unseen.first()?;
         Some(format!(
             "no record that was read has the field {name}; a nested field needs its whole path, like customer.city"
         ))

@@ -121,7 +121,13 @@ pub async fn preview(visit: &Visit) -> Outcome {
     let (result, json) = match planned {
         Ok(answer) => {
             let result = result(visit, group, &moves(&answer.value)).await?;
-            let warned = html! { @for text in &answer.warnings { (html::banner(Tone::Warn, html::name(text))) } (result) };
+            let warned = html! {
+                @if visit.rights.may_change {
+                    div.banner.warn.outdated role="status" { "The form has changed. Preview again to see and apply the new offsets." }
+                }
+                @for text in &answer.warnings { (html::banner(Tone::Warn, html::name(text))) }
+                (result)
+            };
             (warned, answer.json)
         }
         Err(failure) if visit.wants_json => return Err(failure),
@@ -130,7 +136,7 @@ pub async fn preview(visit: &Visit) -> Outcome {
     };
     let body = html! {
         @if visit.rights.may_change {
-            div.in-a-row { (Action::new("Move offsets", link(group)).previewed().inline(visit, fields(visit))) }
+            div #previewed .in-a-row { (Action::new("Move offsets", link(group)).previewed().inline(visit, fields(visit))) }
         }
         (result)
     };
@@ -183,11 +189,11 @@ async fn result(visit: &Visit, group: &str, moves: &[Move<'_>]) -> Result<Html, 
             html! { (moves.iter().filter(|row| row.before != Some(row.after)).count()) },
         ),
         (
-            "Records read again",
+            "Offsets read again",
             sum(|before, after| before.saturating_sub(after)),
         ),
         (
-            "Records skipped",
+            "Offsets skipped",
             sum(|before, after| after.saturating_sub(before)),
         ),
     ]);

@@ -9,10 +9,13 @@ use engine::batch::{Record, RecordIter};
 use operations::Choice;
 use operations::records::{Ranges, decoded_json_line};
 use operations::schema::{DecodedRecord, Side};
+use types::LeanCollect;
 
 use super::chunks::{Writer, written_by};
+use super::listing::offsets_in;
 use super::query::Query;
-use super::read::{Connections, Direction, Effort, Extent, Scan, Sieve, Unpacker, cost};
+use super::read::{Connections, Direction, Effort, Extent, Scan, Search, Sieve, Unpacker, cost};
+use super::row::Detail;
 use super::single::Address;
 use super::turns::{self, Purpose};
 use crate::failure::Failure;
@@ -34,6 +37,10 @@ pub async fn lines(visit: &Visit) -> Outcome {
                 .map_err(|why| Failure::usage(format!("invalid ranges: {why}")))?;
             extent.require(|partition| ranges.0.contains_key(&partition))?;
             extent.within(&ranges)
+        }
+        None if query.is_last => {
+            extent.require(|_| true)?;
+            newest(visit, &query, &extent).await?
         }
         None => {
             let starts = extent
@@ -76,6 +83,31 @@ pub async fn lines(visit: &Visit) -> Outcome {
     });
     let content = content.await?;
     Ok(Reply::Download { name, content })
+}
+
+/// The offsets that hold the records of From = `-N`. The page finds them with the same search.
+async fn newest(visit: &Visit, query: &Query, extent: &Extent) -> Result<Ranges, Failure> {
+    let mut unread = extent.beyond(&extent.ends(), Direction::Backward);
+    let mut missing = query.count;
+    while missing > 0 && offsets_in(&unread) > 0 {
+        let search = Search {
+            query,
+            extent,
+            direction: Direction::Backward,
+            count: missing,
+            detail: Detail::of_list(query.count, false),
+        };
+        let found = search.run(visit, &unread).await?;
+        if let Some(failure) = found.failure {
+            return Err(failure);
+        }
+        (missing, unread) = (missing - found.rows.len(), found.unread);
+    }
+    let starts = unread
+        .0
+        .into_iter()
+        .map(|(partition, offsets)| (partition, offsets.end));
+    Ok(extent.beyond(&starts.lean_collect(), Direction::Forward))
 }
 
 pub async fn bytes(visit: &Visit) -> Outcome {

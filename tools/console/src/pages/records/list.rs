@@ -1,6 +1,7 @@
 //! The page of a topic's records. `assets/records.js` continues its search and follows its tail.
 
 use client::Isolation;
+use http::StatusCode;
 use maud::{Html, html};
 use operations::CommandLine;
 use operations::number::grouped;
@@ -12,6 +13,7 @@ use super::read::Direction;
 use super::row::Row;
 use super::schemas::Subjects;
 use super::{markup, produce, toolbar, topics};
+use crate::failure::Failure;
 use crate::html::{self, Tone};
 use crate::link::Link;
 use crate::pages::mirrors::marks;
@@ -23,20 +25,37 @@ use crate::visit::Visit;
 const NAMED_PARTITIONS_MAX: usize = 10;
 
 pub async fn show(visit: &Visit) -> Outcome {
-    if visit.query.get("topic").is_none() {
+    let Some(topic) = visit.query.get("topic") else {
         return topics::show(visit).await;
+    };
+    let is_of_form =
+        |failure: &Failure| matches!(failure.status, StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND);
+    match records(visit).await {
+        Err(failure) if is_of_form(&failure) && !visit.wants_json => refused(visit, topic, &failure).await,
+        outcome => outcome,
     }
+}
+
+/// The form keeps what the user has typed, and says what is wrong with it.
+async fn refused(visit: &Visit, topic: &str, failure: &Failure) -> Outcome {
+    let form = toolbar::form(visit, &visit.cluster.topic(topic).await?, Some(&failure.message));
+    let mut page = Page::new(topic, CommandLine::new("consume").flag("help"), Value::Null, form);
+    page.status = failure.status;
+    Ok(page.tabs(tabs(visit, topic)).into())
+}
+
+async fn records(visit: &Visit) -> Outcome {
     let query = Query::of_page(visit).await?;
     let listing = Listing::of(visit, &query).await?;
     let is_paged = visit.query.has("before") || visit.query.has("after");
     let is_live = visit.query.has("live") && query.from.is_none() && query.until.is_none() && !is_paged;
     let subjects = match &query.schemas {
-        Some(schemas) => schemas.subjects(&query.topic).await,
+        Some(schemas) => schemas.subjects().await,
         None => Subjects::default(),
     };
     let is_decoded = subjects.has_key || subjects.has_value || listing.found.rows.iter().any(Row::is_decoded);
     let body = html! {
-        (toolbar::form(&query, &listing.extent.topic))
+        (toolbar::form(visit, &listing.extent.topic, None))
         div.records-bar {
             @if is_live { (tail_status(&query, &listing)) } @else { (progress(&query, &listing)) (offers(&query, &listing, is_decoded)) }
         }
@@ -65,7 +84,15 @@ pub async fn show(visit: &Visit) -> Outcome {
 }
 
 fn command(query: &Query, listing: &Listing, is_paged: bool) -> CommandLine {
+    let has_all_rows = listing.earlier_rows == 0 && listing.continuation(query).is_none();
     match query.from {
+        // `--from -N` takes that many records of each partition.
+        _ if query.is_last && has_all_rows && !listing.found.rows.is_empty() => {
+            query.command().option("ranges", listing.ranges())
+        }
+        _ if query.is_last && query.until.is_none() => query
+            .command_for_all()
+            .option("from", format!("-{}", query.count)),
         _ if query.is_search() => query.command_for_all(),
         _ if is_paged && !listing.found.rows.is_empty() => query.command().option("ranges", listing.ranges()),
         Some(_) => query.command_for_all().option("count", query.count),
@@ -175,7 +202,8 @@ fn warnings(query: &Query, listing: &Listing) -> Html {
             (warning(&format!("The records of {} are missing, because no leader answers: {named}{more}.",
                 html::counted(unavailable.len(), "partition"))))
         }
-        @if let Some(text) = query.matcher.warning() { (warning(&sentence(&text))) }
+        @if let Some(text) = query.matcher.decoding_warning() { (warning(&sentence(&text))) }
+        @if let Some(text) = query.matcher.field_warning() { div #records-unseen { (warning(&sentence(&text))) } }
         @for damage in &found.damages { (warning(&format!("A batch was skipped: {}", damage.message))) }
         @if let Some(failure) = &found.failure { (warning(&format!("Reading has stopped: {}", failure.message))) }
     }

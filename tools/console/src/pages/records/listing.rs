@@ -91,7 +91,8 @@ impl Listing {
             Direction::Forward => ("after", &self.high),
             Direction::Backward => ("before", &self.low),
         };
-        let has_more = offsets_in(&self.extent.beyond(positions, direction)) > 0;
+        let has_all = query.is_last && self.row_count() >= query.count;
+        let has_more = !has_all && offsets_in(&self.extent.beyond(positions, direction)) > 0;
         has_more.then(|| {
             query
                 .link("records")
@@ -102,13 +103,14 @@ impl Listing {
     /// The request that goes on with a search whose page is not full yet.
     pub fn continuation(&self, query: &Query) -> Option<Link> {
         let is_unfinished = !self.found.is_complete && self.row_count() < query.count;
-        self.neighbour(query, self.direction).filter(|_| is_unfinished)
+        let link = self.neighbour(query, self.direction).filter(|_| is_unfinished);
+        link.map(|link| query.resumed(link))
     }
 
     /// The events of the records that come after this page.
     pub fn tail(&self, query: &Query) -> Link {
         query
-            .link("records-tail")
+            .resumed(query.link("records-tail"))
             .with("topic-id", self.extent.topic.id)
             .with("after", cursor::encode(&self.extent.partitions, &self.high))
     }

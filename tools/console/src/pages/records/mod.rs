@@ -28,7 +28,6 @@ pub const SECTION: Section = Section {
     name: "Records",
     routes: &[
         route!(Records "records" => list::show),
-        route!(Records "records-filter" => query::check_filter),
         route!(Records "records-tail" => tail::follow),
         route!(Records "records-download" => download::lines),
         route!(Records "record" => single::show),

@@ -5,7 +5,10 @@ use std::rc::Rc;
 use client::Isolation;
 use engine::batch::Record;
 use operations::CommandLine;
-use operations::records::{Case, FieldFilter, FieldPath, Matcher, OffsetTarget, TextSearch, parse_paths};
+use operations::records::{
+    Case, FieldFilter, FieldPath, Matcher, OffsetTarget, TextSearch, parse_offset_target, parse_paths,
+    parse_start,
+};
 use operations::schema::DecodedRecord;
 
 use super::decode::Decoder;
@@ -14,13 +17,15 @@ use crate::failure::Failure;
 use crate::fields::Fields;
 use crate::link::Link;
 use crate::pages::mirrors::marks;
-use crate::reply::{Outcome, Page};
 use crate::visit::Visit;
 
 pub const COUNT_DEFAULT: usize = 50;
 pub const COUNT_MAX: usize = 500;
 /// More columns would be too narrow to read.
 const COLUMNS_MAX: usize = 8;
+
+/// The fields of the filter that no record has had in the earlier requests of a search.
+const UNSEEN: &str = "unseen";
 
 /// The fields that all links of a view keep.
 const KEPT: [&str; 13] = [
@@ -47,6 +52,8 @@ pub struct Query {
     pub matcher: Matcher,
     /// `None`: the newest records come first.
     pub from: Option<OffsetTarget>,
+    /// From is `-N`: the query finds only the newest `count` records, so it has one page.
+    pub is_last: bool,
     /// The record at this position is left out.
     pub until: Option<OffsetTarget>,
     /// Fields that the list shows in place of the value.
@@ -68,16 +75,11 @@ pub struct Query {
 impl Query {
     pub fn of(visit: &Visit) -> Result<Query, Failure> {
         let fields = &visit.query;
-        let parse_target = |text: &str| {
-            operations::records::parse_offset_target(text.trim()).map_err(|_| {
-                Failure::usage(format!(
-                    "invalid start \"{text}\": expected earliest, an offset, an age like -1h, or a time like 2026-01-31 12:00"
-                ))
-            })
-        };
         let count = fields.number("count")?.unwrap_or(COUNT_DEFAULT);
-        let (from, count) = match fields.get("from").map(parse_target).transpose()? {
-            Some(OffsetTarget::Last(count)) => (None, usize::try_from(count).unwrap_or(COUNT_MAX)),
+        let from = fields.get("from").map(start).transpose()?;
+        let is_last = matches!(from, Some(OffsetTarget::Last(_)));
+        let (from, count) = match from {
+            Some(OffsetTarget::Last(count)) => (None, count as usize),
             Some(OffsetTarget::Latest) => (None, count),
             from => (from, count),
         };
@@ -87,7 +89,7 @@ impl Query {
         } else {
             Case::Match
         };
-        Ok(Query {
+        let query = Query {
             topic: fields.required("topic")?.to_owned(),
             partition: fields.number("partition")?,
             matcher: Matcher::new(
@@ -96,7 +98,8 @@ impl Query {
                 Vec::from_iter(filter(fields)?),
             ),
             from,
-            until: fields.get("until").map(parse_end).transpose()?,
+            is_last,
+            until: fields.get("until").map(end).transpose()?,
             columns: columns(fields)?,
             isolation: match fields.has("committed") {
                 true => Isolation::ReadCommitted,
@@ -105,11 +108,15 @@ impl Query {
             count: count.clamp(1, COUNT_MAX),
             key_as: decoder("key-as")?,
             value_as: decoder("value-as")?,
-            schemas: Schemas::of(visit).map(Rc::new),
+            schemas: Schemas::of(visit, fields.required("topic")?).map(Rc::new),
             may_resend: visit.rights.may_change,
             mirror_link: None,
             fields: fields.clone(),
-        })
+        };
+        if fields.exact(UNSEEN).is_some() {
+            query.matcher.resume(&fields.all(UNSEEN));
+        }
+        Ok(query)
     }
 
     /// Like [`Query::of`], for a page that shows records. Those of a mirror offer no writes.
@@ -138,14 +145,28 @@ impl Query {
         schemas.decode(record)
     }
 
-    /// Without a text, this is the default of the form.
     pub fn ignores_case(&self) -> bool {
-        self.fields.has("ignore-case") || !self.fields.has("text")
+        ignores_case(&self.fields)
     }
 
     /// A link that sends this query to the route `path`, without a cursor.
     pub fn link(&self, path: &'static str) -> Link {
         self.link_with(path, &KEPT)
+    }
+
+    /// Adds to the link of a further request what the warning of a missing field must remember.
+    pub fn resumed(&self, link: Link) -> Link {
+        self.unseen()
+            .iter()
+            .fold(link, |link, name| link.and(UNSEEN, name))
+    }
+
+    /// The values of [`UNSEEN`]. An empty one says that records have been read, and had all fields.
+    pub fn unseen(&self) -> Vec<String> {
+        match self.matcher.unseen_fields().filter(|_| self.fields.has("filter")) {
+            Some(names) if names.is_empty() => vec![String::new()],
+            names => names.unwrap_or_default(),
+        }
     }
 
     /// The link of one record, with the chosen decoders.
@@ -188,19 +209,9 @@ impl Query {
     }
 }
 
-/// Lets the script refuse a wrong filter, wrong columns or a wrong end before it leaves the page.
-pub async fn check_filter(visit: &Visit) -> Outcome {
-    filter(&visit.query)?;
-    columns(&visit.query)?;
-    visit.query.get("until").map(parse_end).transpose()?;
-    let command = CommandLine::new("consume").flag("help");
-    Ok(Page::new(
-        "The filter is valid",
-        command,
-        serde_json::json!({}),
-        maud::html! {},
-    )
-    .into())
+/// Without a text, this is the default of the form.
+pub fn ignores_case(fields: &Fields) -> bool {
+    fields.has("ignore-case") || !fields.has("text")
 }
 
 fn filter(fields: &Fields) -> Result<Option<FieldFilter>, Failure> {
@@ -221,11 +232,22 @@ fn columns(fields: &Fields) -> Result<Vec<FieldPath>, Failure> {
         .map_err(|why| Failure::usage(format!("invalid columns: {why}")))
 }
 
-fn parse_end(text: &str) -> Result<OffsetTarget, Failure> {
-    match operations::records::parse_offset_target(text.trim()) {
-        Ok(OffsetTarget::Last(_)) | Err(_) => Err(Failure::usage(format!(
-            "invalid end \"{text}\": expected an offset, an age like -1h, or a time like 2026-01-31 12:00"
-        ))),
-        Ok(end) => Ok(end),
-    }
+fn start(text: &str) -> Result<OffsetTarget, Failure> {
+    let why = match parse_start(text.trim()) {
+        Ok(OffsetTarget::Last(count)) if !(1..=COUNT_MAX as u64).contains(&count) => {
+            format!("a page has 1 to {COUNT_MAX} records; for more, give an offset or a time")
+        }
+        Ok(start) => return Ok(start),
+        Err(why) => why,
+    };
+    Err(Failure::usage(format!("invalid start \"{text}\": {why}")))
+}
+
+fn end(text: &str) -> Result<OffsetTarget, Failure> {
+    let why = match parse_offset_target(text.trim()) {
+        Ok(OffsetTarget::Last(_)) => "only From takes a number of records".to_owned(),
+        Ok(end) => return Ok(end),
+        Err(why) => why,
+    };
+    Err(Failure::usage(format!("invalid end \"{text}\": {why}")))
 }

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use super::chunks::{Writer, written_by};
 use super::cursor::{self, Positions};
+use super::list::sentence;
 use super::listing::offsets_in;
 use super::query::{COUNT_DEFAULT, Query};
 use super::read::{Direction, Extent, Search};
@@ -120,7 +121,9 @@ impl Tail {
             "rows": rows,
             "skipped": skipped,
             "after": cursor::encode(&self.extent.partitions, &self.positions),
-            "warning": self.query.matcher.warning().map(|warning| super::list::sentence(&warning)),
+            "warning": self.query.matcher.decoding_warning().as_deref().map(sentence),
+            "field_warning": self.query.matcher.field_warning().as_deref().map(sentence),
+            "unseen": self.query.unseen(),
             "waiting": self.extent.require(|_| true).err().map(|error| error.to_string()),
         }))
     }

@@ -1,12 +1,13 @@
 //! The form above the records.
 
-use client::{Isolation, Topic};
+use client::Topic;
 use maud::{Html, html};
 
 use super::decode::Decoder;
-use super::query::{COUNT_DEFAULT, COUNT_MAX, Query};
+use super::query::{COUNT_DEFAULT, COUNT_MAX, ignores_case};
 use crate::html::form;
 use crate::link::Link;
+use crate::visit::Visit;
 
 /// Among more partitions, typing the number is quicker than a list.
 const LISTED_PARTITIONS_MAX: usize = 100;
@@ -25,23 +26,26 @@ const EXAMPLES: [(&str, &str); 11] = [
     ("value=null", "tombstones"),
 ];
 
-pub fn form(query: &Query, topic: &Topic) -> Html {
+/// Shows the fields as they were typed, also wrong ones. `refusal` says what is wrong.
+pub fn form(visit: &Visit, topic: &Topic, refusal: Option<&str>) -> Html {
+    let fields = &visit.query;
+    let typed = |name| fields.get(name).unwrap_or_default();
     let text = html! {
-        input type="search" name="text" value=(query.typed("text")) placeholder="in keys, values and headers"
+        input type="search" name="text" value=(typed("text")) placeholder="in keys, values and headers"
             autocomplete="off" spellcheck="false";
     };
-    let filter = form::text("filter", query.typed("filter"), "status=paid amount>100");
+    let filter = form::text("filter", typed("filter"), "status=paid amount>100");
     let from = html! {
-        input name="from" value=(query.typed("from")) placeholder="offset, time or -1h" list="records-places" autocomplete="off";
+        input name="from" value=(typed("from")) placeholder="offset, time or -1h" list="records-places" autocomplete="off";
     };
-    let decoders = |name, chosen: Option<Decoder>| {
+    let decoders = |name| {
         let all = Decoder::ALL.map(|decoder| (decoder.name(), decoder.label()));
         form::select(
             name,
-            chosen.map_or("", Decoder::name),
+            typed(name),
             [(
                 "",
-                if query.schemas.is_some() {
+                if visit.has_registry {
                     "schema or guess"
                 } else {
                     "guess"
@@ -51,7 +55,11 @@ pub fn form(query: &Query, topic: &Topic) -> Html {
             .chain(all),
         )
     };
-    let mut counts = vec![COUNT_DEFAULT, 200, COUNT_MAX, query.count];
+    let count = typed("count")
+        .parse()
+        .unwrap_or(COUNT_DEFAULT)
+        .clamp(1, COUNT_MAX);
+    let mut counts = vec![COUNT_DEFAULT, 200, COUNT_MAX, count];
     counts.sort_unstable();
     counts.dedup();
     let value_of = |count| {
@@ -64,27 +72,28 @@ pub fn form(query: &Query, topic: &Topic) -> Html {
     let counts = counts.into_iter().map(|count| (value_of(count), count));
     html! {
         form.records-query role="search" action=(Link::to("records")) {
-            (Link::records(&query.topic).hidden_fields())
+            (Link::records(&topic.name).hidden_fields())
+            @if fields.has("live") { input type="hidden" name="live" value="1"; }
             div.records-filters {
                 (form::field("Text", text, ""))
                 (form::field("Fields", filter, ""))
-                (form::field("Key", form::text("key", query.typed("key"), "the whole key"), ""))
-                (form::field("Partition", partitions(topic, query.partition, "all"), ""))
+                (form::field("Key", form::text("key", typed("key"), "the whole key"), ""))
+                (form::field("Partition", partitions(topic, typed("partition").trim().parse().ok(), "all"), ""))
                 (form::field("From", from, ""))
-                (form::field("Until", form::text("until", query.typed("until"), "offset, time or -5m"), ""))
-                (form::field("Columns", form::text("columns", query.typed("columns"), "status, customer.city"), ""))
+                (form::field("Until", form::text("until", typed("until"), "offset, time or -5m"), ""))
+                (form::field("Columns", form::text("columns", typed("columns"), "status, customer.city"), ""))
                 button.primary { "Find" }
             }
             datalist #records-places { @for place in ["earliest", "-15m", "-1h", "-1d"] { option value=(place) {} } }
             div.records-options {
-                label { "Show" (form::select("count", &value_of(query.count), counts)) }
-                label { "Keys as" (decoders("key-as", query.key_as)) }
-                label { "Values as" (decoders("value-as", query.value_as)) }
-                (form::checkbox("ignore-case", query.ignores_case(), "Ignore case"))
-                (form::checkbox("committed", query.isolation == Isolation::ReadCommitted, "Committed only"))
+                label { "Show" (form::select("count", &value_of(count), counts)) }
+                label { "Keys as" (decoders("key-as")) }
+                label { "Values as" (decoders("value-as")) }
+                (form::checkbox("ignore-case", ignores_case(fields), "Ignore case"))
+                (form::checkbox("committed", fields.has("committed"), "Committed only"))
                 button.link type="button" popovertarget="records-syntax" { "How to filter by fields" }
             }
-            div.banner.bad role="alert" hidden {}
+            @if let Some(refusal) = refusal { div.banner.bad role="alert" { (crate::html::name(refusal)) } }
         }
         div #records-syntax .dialog popover role="dialog" aria-label="How to filter by fields" {
             h2 { "How to filter by fields" }
