@@ -121,8 +121,8 @@ def cancelled(scene):
 
 
 def refused(scene):
-    """a decommission that cannot end is refused with its cause, and neither that nor a dry run changes anything"""
-    admin = scene.cluster(4)
+    """a decommission that cannot end is refused with its cause, and changes nothing; a voter needs a successor"""
+    admin = scene.cluster(4, {"ringlog.cluster.secret": "known only to these brokers"})
     fill(admin, "lone", ["4"], LARGE)
     admin.create("wide", 1, factor=4)
     before = admin.replicas()
@@ -136,7 +136,7 @@ def refused(scene):
     assert_refused("--from 4", "Too few brokers would be left: 3, for partitions with 4 replicas")
     admin.text("topic delete wide")
     del before["wide", 0]
-    assert_refused("2", "remove-voter 2")
+    assert_refused("2", "no other broker can take its vote. Restart broker 4 with")
     assert_refused("9", "Broker 9 is not registered")
     assert_refused("4 --directory /no/such/directory", "/no/such/directory")
     assert_refused("3 4 --directory /data", "exactly one broker")
@@ -146,9 +146,37 @@ def refused(scene):
 
     admin.kill(4)
     assert_refused("4", "no leader")
+    admin.cluster[4].settings["ringlog.control.listener"] = f"127.0.0.1:{admin.cluster.quorum_ports[4]}"
     admin.cluster[4].start()
     admin.await_nothing_left()
     same([admin.replicas(), admin.steps()], [before, []])
+    handed_over(admin)
+
+
+def handed_over(admin):
+    """The controller hands its own vote to broker 4, and later takes that of a dead voter."""
+    def await_voters(expected):
+        eventually(lambda: same({row["node"] for row in admin.json("cluster quorum") if row["role"] != "observer"}, expected), "the voters")
+
+    first = admin.cluster.controller()
+    second, third = sorted({1, 2, 3} - {first})
+    takes_vote = f"Broker 4 takes the vote of broker {first}"
+    assert takes_vote in admin.json(f"cluster decommission {first} --dry-run")["warnings"][0]
+    await_voters({1, 2, 3})
+    ordered = admin.json(f"cluster decommission {first}")
+    assert ordered["state"] == "done" and takes_vote in ordered["warnings"][0], ordered
+    await_voters({second, third, 4})
+    admin.await_healthy()
+
+    admin.text(f"cluster decommission {first} --cancel")
+    admin.kill(second)
+    admin.decommission(second)
+    await_voters({first, third, 4})
+    admin.await_healthy()
+
+    assert "two voters are left" in admin.run(f"cluster remove-voter {first}")[2]
+    eventually(lambda: same([reason["code"] for reason in admin.health()["reasons"] if reason["status"] == "degraded"], ["two_voters"]),
+               "the verdict on two voters")
 
 
 def dead(scene):

@@ -40,8 +40,8 @@ def modes(t, page, shell):
 
 def decommission(t, page, shell):
     with t.case("a decommission that cannot end says why, and a path stays text"):
-        page.goto("decommission?broker=1")
-        expect(page.get_by_role("alert")).to_contain_text("remove-voter 1")
+        page.goto("decommission?broker=9")
+        expect(page.get_by_role("alert")).to_contain_text("Broker 9 is not registered")
         page.goto("decommission?" + urlencode({"broker": 4, "directory": MARKUP}))
         assert_text(page, "<img class=planted")
 
@@ -66,8 +66,22 @@ def decommission(t, page, shell):
         assert not status(shell)["decommissions"]
 
 
+def voter(t, page, shell, controller):
+    with t.case("the decommission of the controller names the broker that takes its vote, and hands it over"):
+        takes_vote = f"Broker 4 takes the vote of broker {controller}"
+        page.goto(f"decommission?broker={controller}")
+        expect(page.locator("main")).to_contain_text(takes_vote)
+        page.get_by_role("button", name="Decommission", exact=True).click()
+        assert_done(page, takes_vote)
+        assert {row["node"] for row in shell.json("cluster quorum") if row["role"] != "observer"} == {1, 2, 3, 4} - {controller}
+
+
+def fixed_control_port(node):
+    node.settings["ringlog.control.listener"] = f"127.0.0.1:{node.cluster.quorum_ports[node.id]}"
+
+
 def run(t, browser):
-    with consoles(t, browser, settings=SETTINGS, nodes=4) as c, c.tab("balance") as page:
+    with consoles(t, browser, settings=SETTINGS, nodes=4, prepare=fixed_control_port) as c, c.tab("balance") as page:
         # The broker of the console, so that both know the same.
         shell = Shell(c.cluster[1].bootstrap)
         shell.text("topic create heavy --replica-assignment 4")
@@ -76,3 +90,4 @@ def run(t, browser):
         c.cluster.await_in_sync("light", replicas=2)
         modes(t, page, shell)
         decommission(t, page, shell)
+        voter(t, page, shell, c.cluster.controller())

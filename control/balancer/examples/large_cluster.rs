@@ -177,7 +177,7 @@ fn send_reports(balancer: &mut Balancer, now: Duration, facts: &Facts, is_skewed
             file_systems: vec![disk; DISK_COUNT as usize],
             directories: directories.collect(),
             topics,
-            is_bucket_away: false,
+            ..Report::default()
         };
         balancer.handle_report(now, broker.id, report);
     }

@@ -30,8 +30,8 @@ pub use goal::{BalancerGoals, Goal, Imbalance, Measure, RebalanceKind, Rebalance
 pub use layout::{Availability, Broker, Cooldown, Directory, FileSystem, Layout, Mobility, Move, Partition};
 pub use load::Load;
 pub use obstacle::{Cause, OBSTACLE_PARTITIONS_MAX, Obstacle};
-pub use plan::{Plan, PlanError, for_replicas, plan};
+pub use plan::{Plan, PlanError, Unevenness, for_replicas, plan, unevenness};
 pub use rack_loss::RackLoss;
 pub use report::{DirectoryReport, FileSystemReport, ReplicaReport, Report, TopicReport};
 pub use staleness::first_change;
-pub use steering::{Action, Balancer, Orders, Step};
+pub use steering::{Action, Balancer, Orders, Step, VoteHandover};

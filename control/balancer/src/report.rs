@@ -14,6 +14,9 @@ pub struct Report {
     pub topics: Vec<TopicReport>,
     /// The broker has object storage, and cannot reach it.
     pub is_bucket_away: bool,
+    /// The broker's configuration lets it be a voter of the metadata quorum. Brokers of 0.7.0 do not tell.
+    #[serde(default)]
+    pub can_vote: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]

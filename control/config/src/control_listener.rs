@@ -38,6 +38,23 @@ impl BrokerConfig {
         })
     }
 
+    /// Whether the other voters could rely on this node as a voter: they must find it at the same address after each restart.
+    pub fn can_vote(&self) -> bool {
+        let StoreUrl::Quorum(voters) = &self.store else {
+            return false;
+        };
+        let bound = self.control_endpoint();
+        let advertised = Endpoint {
+            host: match bound.host.is_empty() || bound.is_wildcard() {
+                true => self.advertised_control_host(),
+                false => bound.host,
+            },
+            port: bound.port,
+        };
+        let is_reached = !advertised.is_loopback() || voters.iter().all(|(_, voter)| voter.is_loopback());
+        self.roles != Roles::Broker && advertised.port != 0 && is_reached
+    }
+
     /// The host at which other members reach a control listener that is bound to all interfaces.
     pub fn advertised_control_host(&self) -> String {
         let as_voter = self
@@ -189,6 +206,24 @@ mod tests {
         settings.add_file(file.as_bytes()).unwrap();
         let (config, warnings) = BrokerConfig::from_settings(settings).unwrap();
         (config, warnings.iter().map(ToString::to_string).collect())
+    }
+
+    /// Breaks in production: a decommission gives a vote to a broker that the voters lose at its next restart.
+    #[test]
+    fn a_voter_needs_a_fixed_address_that_the_others_reach() {
+        let can_vote = |voter: &str, more: &str| {
+            let file =
+                format!("node.id=4\nringlog.store=quorum://1@{voter}:9\nringlog.cluster.secret=s\n{more}");
+            start(&file).0.can_vote()
+        };
+        assert!(can_vote("a", "ringlog.control.listener=d:9"));
+        assert!(can_vote("127.0.0.1", "ringlog.control.listener=127.0.0.1:8"));
+        assert!(!can_vote("a", "ringlog.control.listener=127.0.0.1:8"));
+        assert!(!can_vote(
+            "a",
+            "ringlog.control.listener=d:9\nprocess.roles=broker"
+        ));
+        assert!(!can_vote("127.0.0.1", ""));
     }
 
     /// Breaks in production: brokers on several machines depose each other once a second.

@@ -99,7 +99,7 @@ fn accepted(host: &Host, progress_log: &mut ProgressLog, action: &Action) -> Opt
 }
 
 /// One shard gets all events, so that they keep their order.
-fn audit(host: &Host, events: Vec<BalancerEvent>) {
+pub fn audit(host: &Host, events: Vec<BalancerEvent>) {
     if events.is_empty() {
         return;
     }

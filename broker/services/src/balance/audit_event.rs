@@ -15,6 +15,8 @@ pub enum BalancerEvent {
         reason: String,
     },
     BrokerForgotten(i32),
+    VoterAdded(i32),
+    VoterRemoved(i32),
     ThrottlesRemoved,
     /// The controller has not answered a command in time, and may have carried it out.
     Undecided,
@@ -78,6 +80,8 @@ impl BalancerEvent {
             BalancerEvent::StepStarted(_) => "step started",
             BalancerEvent::StepCancelled { .. } => "step cancelled",
             BalancerEvent::BrokerForgotten(_) => "broker forgotten",
+            BalancerEvent::VoterAdded(_) => "voter added",
+            BalancerEvent::VoterRemoved(_) => "voter removed",
             BalancerEvent::ThrottlesRemoved => "throttles removed",
             BalancerEvent::Undecided => "changes may have been made",
         }
@@ -91,6 +95,10 @@ impl BalancerEvent {
             BalancerEvent::BrokerForgotten(_) => (
                 Some(config::BalanceGoal::Decommission.name()),
                 "the decommissioned broker is empty and down",
+            ),
+            BalancerEvent::VoterAdded(_) | BalancerEvent::VoterRemoved(_) => (
+                Some(config::BalanceGoal::Decommission.name()),
+                "a voter is decommissioned",
             ),
             BalancerEvent::ThrottlesRemoved => (None, "the throttled reassignments have ended"),
             BalancerEvent::Undecided => (None, "the controller has not answered"),
@@ -106,7 +114,9 @@ impl BalancerEvent {
 
     fn broker(&self) -> Option<i32> {
         match self {
-            BalancerEvent::BrokerForgotten(broker) => Some(*broker),
+            BalancerEvent::BrokerForgotten(broker)
+            | BalancerEvent::VoterAdded(broker)
+            | BalancerEvent::VoterRemoved(broker) => Some(*broker),
             _ => None,
         }
     }

@@ -13,6 +13,7 @@ use super::background::{Access, BackgroundBalancer};
 use super::host::Host;
 use super::requests::{current_balancer, queued};
 use super::round::{ROUND_TIMEOUT, round};
+use super::votes;
 use crate::local::of_controller;
 
 /// A script decommissions a broker right after it has removed it from the quorum. The main thread learns of that within this time.
@@ -25,9 +26,15 @@ pub async fn order(host: &Rc<Host>, epoch: ControllerEpoch, selection: Selection
     let access = queued(balancer.access()).await?;
     let image = host.image().await?;
     let checking = access.run(&image, move |balancer, now, facts| {
-        balancer.decommission(now, facts, &selection)
+        Ok::<_, Refusal>((
+            balancer.decommission(now, facts, &selection)?,
+            facts.voters.clone(),
+        ))
     });
-    send(host, epoch, &access, checking.await?).await
+    let (orders, voters) = checking.await?;
+    // Boxed, because the compiler limits the depth of types.
+    Box::pin(votes::hand_over(host, epoch, &image, &voters, &orders.handovers)).await?;
+    send(host, epoch, &access, orders).await
 }
 
 /// Changes nothing. The status lists the decommissions as they would be, and has no steps for the new ones.
@@ -143,7 +150,7 @@ mod tests {
         let orders = Orders {
             added: vec![of(1, &[]), of(2, &[101, 103]), of(3, &[]), of(4, &[104])],
             cancelled: vec![(BrokerId(5), Vec::new())],
-            warnings: Vec::new(),
+            ..Orders::default()
         };
         let expected = [of(1, &[]), of(2, &[101, 103]), of(3, &[]), of(4, &[])];
         assert_eq!(with_orders(known, &orders), expected);

@@ -5,6 +5,7 @@
 //! |---|---|---|
 //! | `service`, `host` | main thread | starts a term when one is due, and holds the state that the tasks share |
 //! | `requests`, `decommission`, `forwarding` | main thread | the admin API |
+//! | `votes` | main thread of the controller's broker | changes the quorum's voters before a decommission |
 //! | `report` | main thread and shards | describes this broker's disks and replicas |
 //! | `term` | main thread of the controller's broker | decides when rounds and turns take place |
 //! | `round`, `actions` | the same | collects the reports of all brokers; sends a turn's actions to the controller |
@@ -25,5 +26,6 @@ mod requests;
 mod round;
 mod service;
 mod term;
+mod votes;
 
 pub use service::Balancing;

@@ -33,6 +33,7 @@ pub async fn report(node: &Arc<Node>, main: &Rc<Router>) -> Option<Report> {
         directories,
         topics: topics.collect(),
         is_bucket_away: node.remote.as_deref().is_some_and(is_away),
+        can_vote: node.config.can_vote(),
     })
 }
 

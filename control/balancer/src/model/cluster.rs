@@ -62,6 +62,7 @@ pub struct Machine {
     pub disks: Vec<Disk>,
     /// The machine's reports get lost.
     pub is_mute: bool,
+    pub can_vote: bool,
     /// The machine copies nothing.
     pub is_stalled: bool,
     pub is_bucket_away: bool,

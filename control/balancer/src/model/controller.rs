@@ -41,6 +41,10 @@ impl Cluster {
         let orders = self
             .balancer
             .decommission(self.now - self.born, &self.facts, selection)?;
+        for handover in &orders.handovers {
+            self.facts.voters.extend(handover.to);
+            self.facts.voters.retain(|id| *id != handover.from);
+        }
         let all = &mut self.facts.decommissions;
         all.retain(|known| !orders.cancelled.iter().any(|(broker, _)| *broker == known.broker));
         for added in orders.added {

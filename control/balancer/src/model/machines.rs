@@ -161,6 +161,7 @@ impl Cluster {
         let mut report = Report {
             shard_count: machine.shard_count,
             is_bucket_away: machine.is_bucket_away,
+            can_vote: machine.can_vote,
             ..Report::default()
         };
         for (position, disk) in machine.disks.iter().enumerate() {

@@ -50,7 +50,7 @@ fn a_decommission_that_cannot_end_is_refused_with_its_cause() {
             |cluster| cluster.facts.voters = vec![1, 2, 4],
             broker(4),
             ErrorCode::InvalidRequest,
-            "remove-voter 4",
+            "Restart broker 3 with",
         ),
         (
             |cluster| cluster.broker(2).knows_balancer = false,
@@ -87,6 +87,52 @@ fn a_decommission_that_cannot_end_is_refused_with_its_cause() {
         );
         assert!(!refusal.message.contains("t00"), "{refusal:?}");
     }
+}
+
+/// The voters after a decommission among brokers in these racks, which all can vote. Or else the refusal.
+fn voters_after(racks: &[&str], voters: &[i32], leaving: &[i32]) -> Result<Vec<i32>, String> {
+    let mut cluster = even_cluster(BalanceMode::Off, racks, 2);
+    cluster.facts.voters = voters.to_vec();
+    for id in (1..).take(racks.len()) {
+        cluster.machine(id).can_vote = true;
+    }
+    match cluster.decommission(&Selection::Brokers(leaving.to_vec())) {
+        Ok(_) => Ok(cluster.facts.voters),
+        Err(refusal) => Err(refusal.message),
+    }
+}
+
+/// Breaks in production: after a decommission, the loss of one voter or of one rack stops the cluster.
+#[test]
+fn a_decommission_keeps_the_failures_that_the_quorum_tolerates() {
+    assert_eq!(voters_after(&[""; 5], &[1, 2, 3], &[2]), Ok(vec![1, 3, 4]));
+    assert_eq!(voters_after(&[""; 5], &[1, 2, 3], &[2, 4]), Ok(vec![1, 3, 5]));
+    assert_eq!(voters_after(&[""; 5], &[1, 2, 3], &[1, 2]), Ok(vec![3, 4, 5]));
+    assert_eq!(voters_after(&[""; 5], &[1, 2, 3], &[5]), Ok(vec![1, 2, 3]));
+    assert_eq!(voters_after(&[""; 4], &[1, 2], &[2]), Ok(vec![1, 3]));
+    let racks = ["a", "b", "c", "a", "c"];
+    assert_eq!(voters_after(&racks, &[1, 2, 3], &[3]), Ok(vec![1, 2, 5]));
+}
+
+/// Breaks in production: each repetition of a request whose controller has failed adds another voter.
+#[test]
+fn an_interrupted_handover_is_completed() {
+    assert_eq!(voters_after(&[""; 5], &[1, 2, 3, 4], &[2]), Ok(vec![1, 3, 4]));
+    assert_eq!(voters_after(&[""; 6], &[1, 2, 3, 4], &[1, 2]), Ok(vec![3, 4, 5]));
+}
+
+/// Breaks in production: the operator follows the advice of a refusal, and is left with two voters.
+#[test]
+fn without_a_successor_only_a_large_quorum_is_advised_to_shrink() {
+    let of_three = voters_after(&[""; 3], &[1, 2, 3], &[3]).unwrap_err();
+    assert!(of_three.contains("First start another broker") && !of_three.contains("remove-voter"));
+    let of_five = voters_after(&[""; 5], &[1, 2, 3, 4, 5], &[5]).unwrap_err();
+    assert!(of_five.contains("remove two voters"), "{of_five}");
+    assert!(
+        voters_after(&[""; 4], &[4], &[4])
+            .unwrap_err()
+            .contains("only copy")
+    );
 }
 
 /// Breaks in production: a decommission ends with its controller, or the id of the broker cannot be used again.

@@ -37,5 +37,15 @@ pub struct Orders {
     pub added: Vec<Decommission>,
     /// Without directories: the broker's whole order.
     pub cancelled: Vec<(BrokerId, Vec<DirectoryId>)>,
+    /// These come first, because the controller decommissions no voter.
+    pub handovers: Vec<VoteHandover>,
     pub warnings: Vec<String>,
+}
+
+/// A decommissioned broker leaves the voters of the metadata quorum.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VoteHandover {
+    pub from: i32,
+    /// The broker that becomes a voter before. `None`: the quorum needs none.
+    pub to: Option<i32>,
 }

@@ -41,6 +41,7 @@ mod slots;
 mod timing;
 mod triggers;
 mod view;
+mod votes;
 
 pub use self::balancer::Balancer;
-pub use action::{Action, Orders, Step};
+pub use action::{Action, Orders, Step, VoteHandover};

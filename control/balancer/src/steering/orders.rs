@@ -13,6 +13,7 @@ use super::description::may_hold_metadata_log;
 use super::disk_usage::DiskUsage;
 use super::replica_summary::ReplicaSummary;
 use super::view::{Observations, View};
+use super::votes;
 use crate::api::Selection;
 use crate::facts::Facts;
 use crate::layout::Move;
@@ -58,17 +59,16 @@ pub(super) fn decommission(
             .added
             .extend(of_directory(now, facts, observed, *broker, path)?),
     }
-    for order in &orders.added {
-        let id = order.broker.0;
-        if !known.contains(&id) {
-            return Err(unknown_broker(id));
-        }
-        if order.directories.is_empty() {
-            check_no_voter(facts, id)?;
-        }
+    if let Some(unknown) = orders.added.iter().find(|order| !known.contains(&order.broker.0)) {
+        return Err(unknown_broker(unknown.broker.0));
     }
     if orders.added.iter().any(|order| !facts.is_leaving(order.broker.0)) {
-        orders.warnings = dry_run(now, &with_orders(facts, &orders), observed, &orders)?;
+        let imagined = with_orders(facts, &orders);
+        let leaving = orders.added.iter().filter(|order| order.directories.is_empty());
+        let handovers = votes::handovers(now, &imagined, observed, leaving.map(|order| order.broker.0))?;
+        orders.warnings = dry_run(now, &imagined, observed, &orders)?;
+        orders.warnings.extend(handovers.iter().map(votes::warning));
+        orders.handovers = handovers;
     }
     if let Selection::Directory { broker, path } = selection
         && !facts.is_leaving(*broker)
@@ -183,21 +183,6 @@ fn check_directories_named(facts: &Facts, broker: i32) -> Result<(), Refusal> {
         "The metadata names no log directory for {} of broker {broker}, as in Kafka before 3.7. Decommission all of the broker.",
         partitions(count)
     );
-    Err(Refusal::new(ErrorCode::InvalidRequest, message))
-}
-
-fn check_no_voter(facts: &Facts, id: i32) -> Result<(), Refusal> {
-    let message = match facts.voters[..] {
-        [only] if only == id => {
-            format!("Broker {id} has the only copy of the cluster's metadata, so it cannot leave.")
-        }
-        _ if facts.voters.contains(&id) => {
-            format!(
-                "Broker {id} is a voter of the metadata quorum. First run ringlog cluster remove-voter {id}."
-            )
-        }
-        _ => return Ok(()),
-    };
     Err(Refusal::new(ErrorCode::InvalidRequest, message))
 }
 
@@ -323,7 +308,7 @@ fn older_broker(id: i32) -> Refusal {
 }
 
 /// Clients retry this by themselves.
-fn no_report() -> Refusal {
+pub(super) fn no_report() -> Refusal {
     let message = "A broker has not reported its disks, so the decommission cannot be checked. Try again.";
     Refusal::new(ErrorCode::RequestTimedOut, message)
 }

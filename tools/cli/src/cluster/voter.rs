@@ -35,7 +35,7 @@ pub struct AddVoter {
     target: Target,
 }
 
-/// The broker stays in the cluster as an observer.
+/// The broker stays in the cluster as an observer. To replace a voter, add its successor first. `decommission` does both by itself.
 #[derive(Debug, Args)]
 pub struct RemoveVoter {
     #[arg(value_name = "ID")]
@@ -91,8 +91,9 @@ impl AddVoter {
 impl RemoveVoter {
     pub fn run(self) -> Result<(), CliError> {
         let id = self.voter;
-        let directory = self.target.run(async |cluster| {
-            let mut directory = directory_of(id, &replicas(&cluster).await?.0, "is not a voter")?;
+        let (directory, left_count) = self.target.run(async |cluster| {
+            let voters = replicas(&cluster).await?.0;
+            let mut directory = directory_of(id, &voters, "is not a voter")?;
             loop {
                 let request = RemoveRaftVoterRequest::default()
                     .with_cluster_id(None)
@@ -101,7 +102,7 @@ impl RemoveVoter {
                 let answer = cluster.ask_any(&request).await?;
                 let (code, message) = (answer.error_code, answer.error_message.as_ref());
                 let Err(error) = refused(format!("broker {id}"), code, message) else {
-                    return Ok(directory);
+                    return Ok((directory, voters.len() - 1));
                 };
                 // The leader may just be returning the vote to a new disk, which changes the voter's directory.
                 reactor::sleep(CHANGE_PAUSE).await;
@@ -114,6 +115,11 @@ impl RemoveVoter {
             }
         })?;
         print_change(&self.target, id, directory, false);
+        if left_count == 2 {
+            output::warn(
+                "two voters are left, and the loss of either stops the cluster: add a third with `ringlog cluster add-voter`",
+            );
+        }
         Ok(())
     }
 }

@@ -2,6 +2,7 @@
 
 use balancer::{BalanceRequest, BalanceResponse, Status};
 use client::{AskError, Cluster, balance_status_of, retry};
+use net::client::ClientError;
 use types::ErrorCode;
 
 pub(crate) async fn ask(cluster: &Cluster, request: &BalanceRequest) -> Result<BalanceResponse, AskError> {
@@ -24,11 +25,17 @@ pub(super) async fn change(cluster: &Cluster, request: &BalanceRequest) -> Resul
 
 /// The status for a command that also works without it. `None`: the cluster has no balancer, or it has not answered the first try soon.
 pub async fn glance(cluster: &Cluster) -> Option<Status> {
-    let asking = Box::pin(cluster.balance_status(false));
-    reactor::timeout(cluster.broker_timeout(), asking)
-        .await
-        .ok()?
-        .ok()
+    try_glance(cluster).await.ok()?
+}
+
+/// Like [`glance`], but `None` only for a cluster without the balancer.
+pub async fn try_glance(cluster: &Cluster) -> Result<Option<Status>, AskError> {
+    let (asking, timeout) = (Box::pin(cluster.balance_status(false)), cluster.broker_timeout());
+    match reactor::timeout(timeout, asking).await {
+        Ok(Err(error)) if is_absent(&error) => Ok(None),
+        Ok(answer) => answer.map(Some),
+        Err(_) => Err(ClientError::Timeout(timeout).into()),
+    }
 }
 
 /// Whether the cluster is Kafka or an earlier ringlog, or its controller has not been upgraded yet.

@@ -54,14 +54,7 @@ pub enum Stage {
 
 impl Decommission {
     async fn ask(&self, cluster: &Cluster) -> Result<Answer<Ordered>, Error> {
-        let request = BalanceRequest::Decommission {
-            selection: self.subject.selection()?,
-            validate_only: self.dry_run,
-        };
-        let answer = match self.dry_run {
-            true => ask::status(cluster, &request).await,
-            false => ask::change(cluster, &request).await,
-        };
+        let answer = self.order(cluster, self.subject.selection()?).await;
         let (places, status) = match (answer, self.subject.from) {
             (Ok(status), None) => (self.subject.named(), status),
             (Ok(status), Some(first)) => {
@@ -88,6 +81,25 @@ impl Decommission {
             status,
         }
         .into())
+    }
+
+    /// The check comes first also without `dry_run`. A controller that hands its own vote over resigns, and the next one answers the
+    /// repeated order. It no longer knows of the vote, so only the check tells who has taken it.
+    async fn order(&self, cluster: &Cluster, selection: Selection) -> Result<Status, AskError> {
+        let request = |validate_only| BalanceRequest::Decommission {
+            selection: selection.clone(),
+            validate_only,
+        };
+        let checked = ask::status(cluster, &request(true)).await?;
+        if self.dry_run {
+            return Ok(checked);
+        }
+        let mut status = ask::change(cluster, &request(false)).await?;
+        status
+            .warnings
+            .retain(|warning| !checked.warnings.contains(warning));
+        status.warnings.splice(..0, checked.warnings);
+        Ok(status)
     }
 }
 

@@ -10,7 +10,7 @@ mod status;
 pub mod text;
 
 pub(crate) use ask::ask;
-pub use ask::{glance, is_absent};
+pub use ask::{glance, is_absent, try_glance};
 pub use decommission::{CancelDecommission, Decommission, Ordered, Stage, Subject, replica_counts};
 pub(crate) use json::counts;
 pub use place::Place;

@@ -133,7 +133,7 @@ fn check_no_voter(id: BrokerId, voters: &[BrokerId]) -> Result<(), ApiError> {
             "Broker {id} has the only copy of the cluster's metadata."
         ))),
         _ if voters.contains(&id) => Err(invalid(format!(
-            "Broker {id} is a voter of the metadata quorum. First run ringlog cluster remove-voter {id}."
+            "Broker {id} is a voter of the metadata quorum. Repeat the decommission, which hands its vote over."
         ))),
         _ => Ok(()),
     }

@@ -32,7 +32,7 @@ pub async fn dialog(visit: &Visit) -> Html {
     let choice = form::select("broker", &chosen.unwrap_or_default(), choices);
     let directory = form::text("directory", "", "the whole broker");
     let fields = html! {
-        (form::field("Broker", choice, "The cluster moves all its replicas away, and gives it no new ones."))
+        (form::field("Broker", choice, "The cluster moves all its replicas away, and gives it no new ones. Another broker takes a voter's vote."))
         (form::field("Only this log directory", directory, "A path of the broker's log.dirs."))
     };
     let action = Action::new("Decommission a broker", Link::to("decommission")).previewed();
@@ -108,7 +108,9 @@ pub async fn cancel(visit: &Visit) -> Outcome {
 async fn change(visit: &Visit, command: impl Operation<Output = Ordered>, verb: &str) -> Outcome {
     let Answer { value, json, .. } = visit.run(&command).await?;
     let places = Vec::from_iter(value.places.iter().map(Place::to_string));
-    let notice = format!("{verb} the decommission of {}.", places.join(", "));
+    let mut sentences = vec![format!("{verb} the decommission of {}.", places.join(", "))];
+    sentences.extend(value.status.warnings);
+    let notice = sentences.join(" ");
     Ok(Reply::done(Link::to("balancer"), notice, command, json))
 }
 
