@@ -40,9 +40,23 @@ def start(page, throttle=""):
     page.get_by_role("button", name="Start").click()
 
 
+def one_large_partition(t, page, shell):
+    with t.case("a difference that no move can mend is not called uneven, as Rebalance has nothing to move"):
+        wait_until(lambda: shell.json("reassign --status")["brokers"][2]["bytes"] >= 12_000_000, "the size of the partition")
+        page.goto("balance")
+        expect(page.locator("#summary")).to_have_text("nothing to move")
+        expect(page.locator(".bar.warn")).to_have_count(0)
+        preview(page, "Rebalance")
+        expect(page.get_by_text("Nothing to move")).to_be_visible()
+
+    with t.case("one of three voters is not decommissioned without a further broker"):
+        page.goto("decommission?broker=3")
+        expect(page.get_by_role("alert")).to_contain_text("no other broker can take its vote. First start another broker")
+
+
 def looking(t, page, shell):
     with t.case("the brokers' bars show an imbalance"):
-        expect(page.locator("#summary")).to_contain_text("uneven bytes, replicas, leaders")
+        expect(page.locator("#summary")).to_have_text("uneven bytes")
         assert [leaders.split()[-1] for leaders, in rows(page, "brokers", "Leaders")] == ["0", "0", "7"]
         expect(page.locator("tbody tr").nth(2).locator(".bar.warn").first).to_be_visible()
         expect(page.get_by_text("No partition is moving")).to_be_visible()
@@ -159,8 +173,12 @@ def run(t, browser):
         # The broker of the console, so that both know the same.
         shell = Shell(c.cluster[1].bootstrap)
         shell.text("topic create heavy --replica-assignment 3")
-        shell.text("topic create light --replica-assignment 3:1,3:2,3:1,3:2,3:1,3:2")
         shell.produce("heavy", 0, 120, size=100_000)
+        with c.tab("balance") as page:
+            one_large_partition(t, page, shell)
+        shell.text("topic create light --replica-assignment 3:1,3:2,3:1,3:2,3:1,3:2")
+        for partition in range(6):
+            shell.produce("light", partition, 1, size=100_000)
         c.cluster.await_in_sync("light", replicas=2)
         with c.tab("balance") as page:
             looking(t, page, shell)

@@ -25,10 +25,12 @@ mod replication_factor;
 mod search;
 mod steps;
 mod targets;
+mod unevenness;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::draft::Draft;
+pub use self::unevenness::{Unevenness, unevenness};
 use crate::goal::{Goal, Imbalance, RebalanceKind, Scope};
 use crate::layout::{Layout, Move};
 use crate::load::Load;

@@ -44,6 +44,13 @@ impl Draft<'_> {
         Search::new(self, kind, &[]).descend();
     }
 
+    /// Whether [`Draft::descend`] would take a step.
+    pub fn can_descend(&mut self, kind: RebalanceKind) -> bool {
+        let search = Search::new(self, kind, &[]);
+        let has_step = |at| search.best_step(at, &search.reasons, GAIN_MIN).is_some();
+        !search.is_even() && (0..search.allowed_changes.len()).any(has_step)
+    }
+
     /// Balances with single steps and pairs. The partitions in `pinned` stay.
     pub fn search(&mut self, kind: RebalanceKind, pinned: &[usize]) {
         let mut search = Search::new(self, kind, pinned);

@@ -276,6 +276,38 @@ fn random_layout(random: &mut Random) -> Layout {
 }
 
 /// The sum of squared deviations over all brokers.
+/// Breaks in production: the console calls a cluster uneven, and its plan has nothing to move.
+#[test]
+fn a_layout_is_uneven_exactly_if_its_plan_has_moves() {
+    let lone = Layout {
+        brokers: brokers(&[None; 3]),
+        partitions: vec![partition(0, &[3], 12 * MB)],
+    };
+    assert_eq!(crate::unevenness(&lone, 0.1), BTreeSet::new());
+    let crowded = Layout {
+        partitions: (0..3).map(|at| partition(at, &[3], 0)).collect(),
+        ..lone
+    };
+    let counts = [Unevenness::Replicas, Unevenness::Leaders];
+    assert_eq!(crate::unevenness(&crowded, 0.1), counts.into());
+    for seed in 0..50 {
+        let mut layout = random_layout(&mut Random::new(seed));
+        // The second layout is the result of a plan, and often needs no move.
+        for _ in 0..2 {
+            let moves = plan(&layout, &balance()).unwrap().moves;
+            assert_eq!(
+                crate::unevenness(&layout, 0.1).is_empty(),
+                moves.is_empty(),
+                "{seed}"
+            );
+            for moved in moves {
+                let is_moved = |one: &&mut Partition| one.topic == moved.topic && one.index == moved.index;
+                layout.partitions.iter_mut().find(is_moved).unwrap().replicas = moved.to;
+            }
+        }
+    }
+}
+
 fn unevenness(loads: &BTreeMap<i32, Load>) -> f64 {
     let all = loads.values();
     let mean = all.clone().map(|load| load.bytes).sum::<f64>() / loads.len() as f64;

@@ -52,6 +52,12 @@ pub fn status(status: &Overview) -> String {
         true => "no moves in progress".to_owned(),
         false => status.moves_table().to_string(),
     });
+    if let Some(names) = status.uneven_names().filter(|names| !names.is_empty()) {
+        parts.push(format!(
+            "uneven {}: `ringlog reassign` plans the moves",
+            names.join(", ")
+        ));
+    }
     if !status.throttled_topics.is_empty() {
         parts.push(format!(
             "throttled topics: {}",

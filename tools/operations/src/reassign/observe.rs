@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use balancer::{Availability, Broker, Layout, Mobility, Partition};
-use client::{AskError, Cluster, refused, retry};
+use balancer::{Availability, Broker, Layout, Mobility, Partition, Status};
+use client::{AskError, Cluster, Topic, refused, retry};
 use config::BalanceMode;
+use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
 use net::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 use reactor::join_all;
 use types::LeanCollect;
@@ -28,8 +29,8 @@ pub struct Observed {
 }
 
 /// The log directories of one broker.
-struct Stored {
-    sizes: Sizes,
+pub(super) struct Stored {
+    pub sizes: Sizes,
     /// None of its online directories takes new replicas.
     is_cordoned: bool,
     /// Free space of the directories that take new replicas.
@@ -66,9 +67,42 @@ pub async fn layout(
     let known = cluster.topics(None).await?;
     let brokers = cluster.metadata(Some(&[])).await?.brokers;
     let status = balance::glance(cluster).await.unwrap_or_default();
+    let mut layout = at_rest(&brokers, &known, &disks, &after, &status);
+    for partition in &mut layout.partitions {
+        let key = (partition.topic.clone(), partition.index);
+        // retention and compaction shrink logs, which is no traffic
+        let grown = partition
+            .bytes
+            .saturating_sub(before.get(&key).copied().unwrap_or(partition.bytes));
+        partition.bytes_per_second = grown as f64 / seconds;
+        let is_asked = topics.is_empty() || topics.contains(&partition.topic);
+        if !is_asked || moving.contains_key(&key) {
+            partition.mobility = Mobility::Fixed;
+        }
+    }
+    let free_bytes = disks
+        .iter()
+        .filter_map(|(id, stored)| Some((*id, stored.free_bytes?)));
+    let growing = moving.into_iter().filter(|(_, found)| found.removing.is_empty());
+    Ok(Observed {
+        growing: growing.map(|(key, _)| key).lean_collect(),
+        layout,
+        free_bytes: free_bytes.lean_collect(),
+        mode: status.settings.mode,
+    })
+}
+
+/// The layout without traffic, in which no partition is fixed.
+pub(super) fn at_rest(
+    brokers: &[MetadataResponseBroker],
+    topics: &[Topic],
+    disks: &BTreeMap<i32, Stored>,
+    sizes: &Sizes,
+    status: &Status,
+) -> Layout {
     let availability = |id| {
         let is_cordoned = disks.get(&id).is_some_and(|stored| stored.is_cordoned);
-        match is_cordoned || Place::whole(id).order(&status).is_some() {
+        match is_cordoned || Place::whole(id).order(status).is_some() {
             true => Availability::Cordoned,
             false => Availability::Open,
         }
@@ -79,47 +113,31 @@ pub async fn layout(
         availability: availability(broker.node_id.0),
         ..Broker::default()
     });
-    let brokers = brokers.collect();
     let mut partitions = Vec::new();
-    for topic in &known {
-        let is_asked = topics.is_empty() || topics.contains(&topic.name);
+    for topic in topics {
         for partition in &topic.partitions {
-            let key = (topic.name.clone(), partition.index);
-            let bytes = after.get(&key).copied().unwrap_or(0);
-            // retention and compaction shrink logs, which is no traffic
-            let grown = bytes.saturating_sub(before.get(&key).copied().unwrap_or(bytes));
-            let mobility = match (is_asked && !moving.contains_key(&key), is_healthy(partition)) {
-                (false, _) => Mobility::Fixed,
-                (true, false) => Mobility::IfNeeded,
-                (true, true) => Mobility::Any,
-            };
+            let replicas = partition.replicas.iter().copied();
             partitions.push(Partition {
                 topic: topic.name.clone(),
                 index: partition.index,
                 replicas: partition.replicas.clone(),
-                out_of_sync: partition
-                    .replicas
-                    .iter()
+                out_of_sync: replicas.filter(|id| !is_in_sync(partition, *id)).collect(),
+                bytes: sizes
+                    .get(&(topic.name.clone(), partition.index))
                     .copied()
-                    .filter(|id| !is_in_sync(partition, *id))
-                    .collect(),
-                bytes,
-                bytes_per_second: grown as f64 / seconds,
-                mobility,
+                    .unwrap_or(0),
+                mobility: match is_healthy(partition) {
+                    true => Mobility::Any,
+                    false => Mobility::IfNeeded,
+                },
                 ..Partition::default()
             });
         }
     }
-    let free_bytes = disks
-        .iter()
-        .filter_map(|(id, stored)| Some((*id, stored.free_bytes?)));
-    let growing = moving.into_iter().filter(|(_, found)| found.removing.is_empty());
-    Ok(Observed {
-        growing: growing.map(|(key, _)| key).lean_collect(),
-        layout: Layout { brokers, partitions },
-        free_bytes: free_bytes.lean_collect(),
-        mode: status.settings.mode,
-    })
+    Layout {
+        brokers: brokers.collect(),
+        partitions,
+    }
 }
 
 /// Whether these brokers may have replicas of topics that the user may not describe. Metadata omits such topics, and DescribeLogDirs
@@ -169,7 +187,7 @@ async fn stored(cluster: &Cluster, drained: &[i32]) -> Result<BTreeMap<i32, Stor
 }
 
 /// An offline directory reports no sizes, so the other replicas of its partitions count.
-fn largest(stored: &BTreeMap<i32, Stored>) -> Sizes {
+pub(super) fn largest(stored: &BTreeMap<i32, Stored>) -> Sizes {
     let mut sizes = Sizes::new();
     for (key, bytes) in stored.values().flat_map(|stored| &stored.sizes) {
         let largest = sizes.entry(key.clone()).or_default();
@@ -192,10 +210,10 @@ pub async fn replicas(
     Ok(replicas)
 }
 
-/// The size of each replica on one broker, if it answers soon.
-pub async fn sizes_on(cluster: &Cluster, broker: i32) -> Result<Sizes, AskError> {
+/// The log directories of one broker, if it answers soon.
+pub(super) async fn stored_on(cluster: &Cluster, broker: i32) -> Result<Stored, AskError> {
     let answer = cluster.ask_broker_briefly(broker, &all_replicas()).await?;
-    Ok(stored_in(broker, answer)?.sizes)
+    stored_in(broker, answer)
 }
 
 fn all_replicas() -> DescribeLogDirsRequest {

@@ -1,7 +1,8 @@
 //! `ringlog reassign --status`: the load of each broker, the progress of the moves, the throttles, and the balancer.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use balancer::Unevenness;
 use client::Cluster;
 use config::BalanceGoal;
 use futures_util::future::join;
@@ -9,9 +10,9 @@ use reactor::join_all;
 use serde_json::json;
 use types::LeanCollect;
 
-use super::observe::{self, Sizes};
+use super::observe::{self, Stored};
 use super::ongoing::{self, Key, Ongoing};
-use super::{electable, throttle};
+use super::{TOLERANCE_DEFAULT, electable, throttle};
 use crate::{Answer, Error, Table, balance, number, request};
 
 request! { pub struct Status: "reassign --status" -> Overview {} }
@@ -25,6 +26,8 @@ pub struct Overview {
     pub electable_count: usize,
     /// `None`: the cluster has no balancer, or it has not answered.
     pub balancer: Option<balancer::Status>,
+    /// The reasons for which a plan without traffic would move replicas. `None` while partitions move or a broker is missing.
+    pub uneven: Option<BTreeSet<Unevenness>>,
 }
 
 #[derive(Default)]
@@ -35,7 +38,7 @@ pub struct Broker {
     pub replica_count: usize,
     pub leader_count: usize,
     /// `None`: the broker has not answered.
-    sizes: Option<Sizes>,
+    bytes: Option<u64>,
     pub throttle: Option<u64>,
 }
 
@@ -63,8 +66,12 @@ impl Status {
             let rack = broker.rack.as_ref().map(|rack| rack.to_string());
             (id, Broker::ask(cluster, id, rack).await)
         });
-        let (brokers, balancer) = join(join_all(asked), balance::glance(cluster)).await;
-        let mut brokers: BTreeMap<i32, Broker> = brokers.into_iter().lean_collect();
+        let (answers, balancer) = join(join_all(asked), balance::glance(cluster)).await;
+        let (mut brokers, mut disks) = (BTreeMap::new(), BTreeMap::new());
+        for (id, (broker, stored)) in answers {
+            brokers.insert(id, broker);
+            disks.extend(stored.map(|stored| (id, stored)));
+        }
         let mut candidates = Vec::new();
         for topic in &topics {
             for partition in &topic.partitions {
@@ -85,7 +92,7 @@ impl Status {
             }
         }
         // A broker that has not sent its sizes may hang.
-        let demoted = match brokers.values().find(|broker| broker.sizes.is_some()) {
+        let demoted = match brokers.values().find(|broker| broker.bytes.is_some()) {
             Some(broker) if !candidates.is_empty() => electable::demoted_brokers(cluster, broker.id).await,
             _ => Vec::new(),
         };
@@ -93,11 +100,19 @@ impl Status {
             .values()
             .filter_map(|broker| Some((broker.id, broker.rack.as_deref()?)));
         let electable_count = electable::count(cluster, &candidates, &racks.lean_collect(), &demoted).await?;
+        let mut uneven = None;
+        if moves.is_empty() && disks.len() == brokers.len() {
+            let (sizes, none) = (observe::largest(&disks), balancer::Status::default());
+            let layout = observe::at_rest(&up, &topics, &disks, &sizes, balancer.as_ref().unwrap_or(&none));
+            let tolerance = f64::from(TOLERANCE_DEFAULT) / 100.0;
+            // It may visit every partition, and the console's thread serves other users meanwhile.
+            uneven = Some(reactor::background(move || balancer::unevenness(&layout, tolerance)).await);
+        }
         let steps = balancer.iter().flat_map(|status| &status.running);
         let goals = BTreeMap::from_iter(steps.map(|step| ((step.topic.clone(), step.partition), step.goal)));
         let moves = moves.into_iter().map(|(key, ongoing)| {
             let goal = goals.get(&key).copied();
-            Progress::of(key, ongoing, goal, &brokers)
+            Progress::of(key, ongoing, goal, &disks)
         });
         let status = Overview {
             moves: moves.collect(),
@@ -105,6 +120,7 @@ impl Status {
             throttled_topics,
             electable_count,
             balancer,
+            uneven,
         };
         let json = json!({
             "brokers": status.brokers_table().to_json(),
@@ -112,12 +128,17 @@ impl Status {
             "throttled_topics": status.throttled_topics,
             "electable_partitions": electable_count,
             "balancer": status.balancer.as_ref().map(balance::counts),
+            "uneven": status.uneven_names(),
         });
         Ok(Answer::new(json, status))
     }
 }
 
 impl Overview {
+    pub fn uneven_names(&self) -> Option<Vec<&'static str>> {
+        Some(self.uneven.as_ref()?.iter().map(|one| one.name()).collect())
+    }
+
     pub fn brokers_table(&self) -> Table {
         let columns = ["BROKER", "RACK", "UP", "BYTES", "REPLICAS", "LEADERS", "THROTTLE"];
         let mut table = Table::new(columns).with_unit(&["BYTES", "THROTTLE"], number::bytes);
@@ -170,13 +191,8 @@ impl Overview {
 }
 
 impl Progress {
-    fn of(
-        key: Key,
-        ongoing: Ongoing,
-        goal: Option<BalanceGoal>,
-        brokers: &BTreeMap<i32, Broker>,
-    ) -> Progress {
-        let size_on = |id: &i32| brokers.get(id)?.sizes.as_ref()?.get(&key).copied();
+    fn of(key: Key, ongoing: Ongoing, goal: Option<BalanceGoal>, disks: &BTreeMap<i32, Stored>) -> Progress {
+        let size_on = |id: &i32| disks.get(id)?.sizes.get(&key).copied();
         let sources = ongoing.replicas.iter().filter(|id| !ongoing.adding.contains(id));
         let size = sources.filter_map(size_on).max();
         // The brokers answer at different moments, so a copy can seem larger than its source.
@@ -198,18 +214,20 @@ impl Progress {
 impl Broker {
     /// `None`: the broker has not answered.
     pub fn bytes(&self) -> Option<u64> {
-        self.sizes.as_ref().map(|sizes| sizes.values().sum())
+        self.bytes
     }
 
-    async fn ask(cluster: &Cluster, id: i32, rack: Option<String>) -> Broker {
-        let (sizes, throttle) = join(observe::sizes_on(cluster, id), throttle::rate(cluster, id)).await;
-        Broker {
+    async fn ask(cluster: &Cluster, id: i32, rack: Option<String>) -> (Broker, Option<Stored>) {
+        let (stored, throttle) = join(observe::stored_on(cluster, id), throttle::rate(cluster, id)).await;
+        let stored = stored.ok();
+        let broker = Broker {
             id,
             rack,
             is_up: true,
-            sizes: sizes.ok(),
+            bytes: stored.as_ref().map(|stored| stored.sizes.values().sum()),
             throttle: throttle.unwrap_or_default(),
             ..Broker::default()
-        }
+        };
+        (broker, stored)
     }
 }

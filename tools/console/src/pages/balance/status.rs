@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use balancer::Unevenness;
 use client::{Activity, Flow};
 use config::BalanceMode;
 use futures_util::future::join;
@@ -21,7 +22,7 @@ use crate::recent::{self, Question};
 use crate::reply::{Outcome, Page};
 use crate::visit::Visit;
 
-/// Differences that the planner ignores, too.
+/// Smaller differences get no percentage.
 const BYTES_GRAIN: u64 = 1_000_000;
 const TRAFFIC_GRAIN: u64 = 10_000;
 
@@ -46,15 +47,13 @@ pub async fn show(visit: &Visit) -> Outcome {
     let load = recent::current::<Load>(visit).await?;
     let (status, activity) = (&load.status.value, &load.activity);
     let (brokers, moves) = (&status.brokers, &status.moves);
-    let (table, uneven) = brokers_table(visit, status, activity);
+    let table = brokers_table(visit, status, activity);
     let is_alone = brokers.len() < 2;
-    let summary = match (moves.len(), uneven.as_slice()) {
+    let summary = match (moves.len(), status.uneven_names()) {
         _ if is_alone => html! {},
-        (0, _) if brokers.iter().any(|row| row.bytes().is_none()) => {
-            html::badge(Tone::Warn, "a broker is missing")
-        }
-        (0, []) => html::badge(Tone::Good, "even"),
-        (0, uneven) => html::badge(Tone::Warn, &format!("uneven {}", uneven.join(", "))),
+        (0, None) => html::badge(Tone::Warn, "a broker is missing"),
+        (0, Some(uneven)) if uneven.is_empty() => html::badge(Tone::Good, "nothing to move"),
+        (0, Some(uneven)) => html::badge(Tone::Warn, &format!("uneven {}", uneven.join(", "))),
         (count, _) => html::badge(
             Tone::Plain,
             &format!("moving {}", html::counted(count, "partition")),
@@ -74,26 +73,34 @@ pub async fn show(visit: &Visit) -> Outcome {
     Ok(page.summary(summary).actions(actions).tabs(tabs()).live().into())
 }
 
-/// The table of brokers, and the measures that are uneven.
-fn brokers_table(visit: &Visit, status: &Overview, activity: &Activity) -> (Html, Vec<&'static str>) {
+fn brokers_table(visit: &Visit, status: &Overview, activity: &Activity) -> Html {
     let brokers = &status.brokers;
     let flow = |broker: &Broker| {
         let mut reports = activity.brokers.iter();
         Some(reports.find(|report| broker.id == report.id)?.recent())
     };
-    let spread = |measure: Measure, grain, unit| {
-        (
-            measure,
-            Spread::of(brokers.iter().filter_map(measure), grain, unit),
-        )
+    let spread = |kind: Unevenness, measure: Measure, grain, unit| {
+        let mut spread = Spread::of(brokers.iter().filter_map(measure), grain, unit);
+        spread.is_uneven = status.uneven.as_ref().is_some_and(|all| all.contains(&kind));
+        (measure, spread)
     };
     let traffic = |part: fn(Flow) -> u64| {
         let rates = brokers.iter().filter_map(flow).map(part);
         Spread::of(rates, TRAFFIC_GRAIN, html::bytes_per_second)
     };
-    let bytes = spread(Broker::bytes, BYTES_GRAIN, number::bytes);
-    let replicas = spread(|row| Some(row.replica_count as u64), 1, number::grouped);
-    let leaders = spread(|row| Some(row.leader_count as u64), 1, number::grouped);
+    let bytes = spread(Unevenness::Bytes, Broker::bytes, BYTES_GRAIN, number::bytes);
+    let replicas = spread(
+        Unevenness::Replicas,
+        |row| Some(row.replica_count as u64),
+        1,
+        number::grouped,
+    );
+    let leaders = spread(
+        Unevenness::Leaders,
+        |row| Some(row.leader_count as u64),
+        1,
+        number::grouped,
+    );
     let (incoming, outgoing) = (traffic(|flow| flow.bytes_in), traffic(|flow| flow.bytes_out));
     let mut list = List::new("brokers", brokers).column("Broker", |row| broker(row, status));
     for (label, (value, spread)) in [("Bytes", &bytes), ("Replicas", &replicas), ("Leaders", &leaders)] {
@@ -101,18 +108,9 @@ fn brokers_table(visit: &Visit, status: &Overview, activity: &Activity) -> (Html
     }
     let bytes_in = |row: &Broker| flow(row).map(|flow| flow.bytes_in);
     let bytes_out = |row: &Broker| flow(row).map(|flow| flow.bytes_out);
-    let table = list
-        .number_as("Produced", bytes_in, |row| incoming.cell(bytes_in(row)))
+    list.number_as("Produced", bytes_in, |row| incoming.cell(bytes_in(row)))
         .number_as("Consumed", bytes_out, |row| outgoing.cell(bytes_out(row)))
-        .render(visit, html! {});
-    let measures = [
-        ("bytes", &bytes.1),
-        ("replicas", &replicas.1),
-        ("leaders", &leaders.1),
-        ("traffic", &incoming),
-    ];
-    let uneven = measures.into_iter().filter(|(_, spread)| !spread.is_even());
-    (table, uneven.map(|(name, _)| name).collect())
+        .render(visit, html! {})
 }
 
 fn broker(row: &Broker, status: &Overview) -> Html {
