@@ -27,6 +27,7 @@ pub mod client_list;
 pub mod connection;
 pub mod control_state;
 pub mod damage;
+pub mod deleted_topics;
 pub mod disk_usage;
 pub mod fetch;
 pub mod frame;
@@ -34,6 +35,7 @@ pub mod frame_receiver;
 #[cfg(test)]
 mod golden_tests;
 pub mod header;
+pub mod hidden_topics;
 pub mod http;
 mod java_pattern;
 pub mod jwt;

@@ -7,7 +7,7 @@ use shard::{Shard, topic_config};
 use types::{AclOperation, ErrorCode, ResourceType};
 
 /// A guess. With fewer, a busy shard takes longer for many topics than the client waits. With more, its other clients wait.
-const TOPICS_PER_TURN: usize = 100;
+pub(super) const TOPICS_PER_TURN: usize = 100;
 
 pub async fn describe(shard: &Shard, context: &RequestContext) -> Result<BrokerSetup, ErrorCode> {
     context.require_on_cluster(AclOperation::Describe)?;

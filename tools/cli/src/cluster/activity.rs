@@ -40,7 +40,12 @@ impl Activity {
         }
         let brokers = activity.brokers.iter();
         let brokers = brokers.map(|broker| (broker.id.to_string(), broker.recent()));
-        let total = (activity.brokers.len() > 1).then(|| ("all".to_owned(), activity.recent()));
+        let sum = if activity.missing.is_empty() {
+            "all"
+        } else {
+            "these"
+        };
+        let total = (activity.brokers.len() > 1).then(|| (sum.to_owned(), activity.recent()));
         tables.push(flows_table("BROKER", brokers.chain(total)));
         tables.extend(Some(throttled(activity)).filter(|table| !table.is_empty()));
         let tables: Vec<String> = tables.iter().map(Table::to_string).collect();

@@ -3,9 +3,10 @@
 use balancer::Status;
 use clap::Args;
 use client::Broker;
-use operations::balance::{Place, glance};
+use operations::balance::{Place, try_glance};
 use serde_json::json;
 
+use super::info::PARTIAL_COUNTS;
 use crate::CliError;
 use crate::output::{self, Table};
 use crate::target::Target;
@@ -18,18 +19,29 @@ pub struct Brokers {
 
 impl Brokers {
     pub fn run(self) -> Result<(), CliError> {
-        let (brokers, stale, status) = self.target.run(async |cluster| {
+        let (brokers, status, warnings) = self.target.run(async |cluster| {
             let (brokers, stale) = (cluster.describe_brokers().await?, cluster.stale_metadata().await);
             // Only a controller has the status, and a user without the ACL would leave a denial in the broker's log.
             let status = match stale.is_none() && cluster.may_describe().await? {
-                true => glance(&cluster).await,
-                false => None,
+                true => try_glance(&cluster).await,
+                false => Ok(None),
             };
-            Ok((brokers, stale, status.unwrap_or_default()))
+            let unknown = status
+                .as_ref()
+                .err()
+                .map(|cause| format!("the decommissions are unknown: {cause}"));
+            let partial = cluster
+                .may_lack_topics()
+                .await?
+                .then(|| PARTIAL_COUNTS.to_owned());
+            Ok((brokers, status.ok().flatten(), [stale, unknown, partial]))
         })?;
-        let table = table(&brokers, &status, self.target.json);
+        let table = table(&brokers, &status.unwrap_or_default(), self.target.json);
         output::emit(self.target.json, || table.to_json(), || table.to_string());
-        stale.iter().for_each(|warning| output::warn(warning));
+        warnings
+            .iter()
+            .flatten()
+            .for_each(|warning| output::warn(warning));
         Ok(())
     }
 }

@@ -9,6 +9,7 @@ use crate::{CliError, output};
 
 /// Kafka's id for "no controller".
 const NO_CONTROLLER: i32 = -1;
+pub(super) const PARTIAL_COUNTS: &str = "the counts cover only the topics that this user may describe";
 
 #[derive(Debug, Args)]
 pub struct Info {
@@ -18,13 +19,22 @@ pub struct Info {
 
 impl Info {
     pub fn run(self) -> Result<(), CliError> {
-        let health = self.target.run(async |cluster| Ok(cluster.health().await?))?;
-        output::emit(self.target.json, || to_json(&health), || to_text(&health));
+        let (health, is_partial) = self
+            .target
+            .run(async |cluster| Ok((cluster.health().await?, cluster.may_lack_topics().await?)))?;
+        output::emit(
+            self.target.json,
+            || to_json(&health, is_partial),
+            || to_text(&health),
+        );
+        if is_partial {
+            output::warn(PARTIAL_COUNTS);
+        }
         Ok(())
     }
 }
 
-fn to_json(health: &Health) -> Value {
+fn to_json(health: &Health, is_partial: bool) -> Value {
     let (is_writable, refusal) = match &health.metadata_log {
         MetadataLog::Unknown => (None, None),
         MetadataLog::Writable => (Some(true), None),
@@ -40,6 +50,7 @@ fn to_json(health: &Health) -> Value {
         "partitions": health.partition_count,
         "leaderless_partitions": health.leaderless_partition_count,
         "under_replicated_partitions": health.under_replicated_partition_count,
+        "is_partial": is_partial,
         "metadata_log_writable": is_writable,
         "metadata_log_refusal": refusal,
     })

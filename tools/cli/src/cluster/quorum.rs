@@ -41,11 +41,14 @@ impl Quorum {
         output::emit(
             self.target.json,
             || table.to_json(),
-            || match trouble {
+            || match &trouble {
                 Ok(()) => table.to_string(),
                 Err(trouble) => format!("{table}\n\n{trouble}"),
             },
         );
+        if let (Err(trouble), true) = (&trouble, self.target.json) {
+            output::warn(&trouble.to_string());
+        }
         Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! The facts that tell moves and decommissions from failures. If a question fails, they count as failures.
 
-use super::{AddedReplicas, Fact, MetadataLog, Observation};
+use super::{AddedReplicas, Fact, MetadataLog, NoAnswer, Observation};
 use crate::Cluster;
 
 impl Observation {
@@ -24,15 +24,14 @@ impl Observation {
         // The asked broker forwards the request to the controller's broker, and would wait for one that is away.
         let answers =
             |id: i32| self.directories.iter().any(|dir| dir.broker == id) && !self.is_unreachable(id);
-        let is_ready =
-            self.metadata_log == MetadataLog::Writable && self.controller_broker().is_some_and(answers);
-        if !is_ready {
+        let is_ready = |id: &i32| self.metadata_log == MetadataLog::Writable && answers(*id);
+        let Some(broker) = self.controller_broker().filter(is_ready) else {
             return;
-        }
+        };
         // Boxed, because the compiler limits the depth of types.
-        self.balancer = Box::pin(cluster.balance_status(false)).await.ok();
-        let silent = self.controller_broker().filter(|_| self.balancer.is_none());
-        self.unanswered.extend(silent.map(|id| (id, Fact::Balancer)));
+        let answer = Box::pin(cluster.balance_status(false)).await;
+        let mut known = self.answered(Fact::Balancer, vec![(broker, answer.map_err(NoAnswer::from))]);
+        self.balancer = known.pop().map(|(_, status)| status);
         // A decommissioned broker that was forgotten a moment ago is in no decommission any more, and in no registration.
         if self.balancer.is_some()
             && self.fenced_brokers.iter().any(|id| !self.is_retired(*id))

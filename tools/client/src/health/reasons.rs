@@ -7,7 +7,7 @@ use net::stalls::StalledWork;
 use net::tiers::Bucket;
 use types::{LeanCollect, LeanSort};
 
-use super::{Directory, MetadataLog, Observation, Reason, Status, mirrors};
+use super::{Directory, MetadataLog, Observation, Reason, Status, Unanswered, mirrors};
 use crate::{Partition, Topic};
 
 /// The worst first.
@@ -78,6 +78,9 @@ fn obstacle_to_decommission(seen: &Observation) -> Option<&'static str> {
     }
 }
 
+const HIDDEN_ACTION: &str =
+    "stop no broker, and run `ringlog cluster health` as a user with DESCRIBE on all topics";
+
 /// The worst first, and within a status causes before their effects.
 const RULES: &[Rule] = &[
     Rule {
@@ -117,6 +120,13 @@ const RULES: &[Rule] = &[
                 partition.has_leader() && required.is_some_and(|required| partition.isr.len() < required)
             })
         },
+    },
+    Rule {
+        code: "hidden_partitions_unavailable",
+        status: Status::Unavailable,
+        problem: "partitions of topics that this user may not describe have no leader, or refuse acks=all",
+        action: HIDDEN_ACTION,
+        find: |seen| counted_partitions(seen.hidden.unavailable_partition_count),
     },
     Rule {
         code: "metadata_log_not_writable",
@@ -171,6 +181,13 @@ const RULES: &[Rule] = &[
                 .filter(|id| !down.contains(id) && !seen.is_unreachable(**id))
                 .map(i32::to_string))
         },
+    },
+    Rule {
+        code: "two_voters",
+        status: Status::Degraded,
+        problem: "the metadata quorum has two voters, so the loss of either stops the cluster",
+        action: "make a third node a voter with `ringlog cluster add-voter ID@HOST:PORT`",
+        find: |seen| any(seen.voters.iter().map(i32::to_string)).filter(|voters| voters.len() == 2),
     },
     Rule {
         code: "voters_moved",
@@ -229,6 +246,13 @@ const RULES: &[Rule] = &[
         },
     },
     Rule {
+        code: "hidden_partitions_under_replicated",
+        status: Status::Degraded,
+        problem: "partitions of topics that this user may not describe have replicas that are out of sync",
+        action: HIDDEN_ACTION,
+        find: |seen| counted_partitions(seen.hidden.under_replicated_partition_count),
+    },
+    Rule {
         code: "clocks_differ",
         status: Status::Degraded,
         problem: "brokers whose clock differs from that of most brokers",
@@ -272,6 +296,19 @@ const RULES: &[Rule] = &[
             let of_broker =
                 |(id, bucket): &(i32, Bucket)| Some(format!("{id} ({})", bucket.backup_problem.as_ref()?));
             any(seen.buckets.iter().filter_map(of_broker))
+        },
+    },
+    Rule {
+        code: "unanswered",
+        status: Status::Degraded,
+        problem: "questions that have failed, so a failure may be unseen",
+        action: "ask again; if this lasts, see the load and the logs of these brokers",
+        find: |seen| {
+            let failed = unanswered(seen).filter(|one| one.may_hide_failure());
+            let is_asked =
+                seen.store.as_deref() == Some("quorum") && !seen.lacks_permission && has_controller(seen);
+            let voters = (is_asked && seen.voters.is_empty()).then(|| "the voters".to_owned());
+            any(voters.into_iter().chain(failed.map(Unanswered::to_string)))
         },
     },
     Rule {
@@ -347,12 +384,36 @@ const RULES: &[Rule] = &[
                 .map(|topic| topic.name.clone()))
         },
     },
+    // Unlike two voters, one voter is a choice, as one replica is.
+    Rule {
+        code: "only_voter",
+        status: Status::Healthy,
+        problem: "the metadata quorum has one voter, whose loss stops all brokers",
+        action: "make two more nodes voters with `ringlog cluster add-voter ID@HOST:PORT`",
+        find: |seen| match seen.voters[..] {
+            [only] if seen.live_brokers.len() > 1 => Some(vec![only.to_string()]),
+            _ => None,
+        },
+    },
+    Rule {
+        code: "not_checked",
+        status: Status::Healthy,
+        problem: "facts that are not checked",
+        action: "finish an upgrade, allow DESCRIBE_CONFIGS on the cluster, or ask again",
+        find: |seen| {
+            // Kafka has none of these facts.
+            let asked = unanswered(seen).filter(|_| seen.metadata_log != MetadataLog::Unknown);
+            any(asked
+                .filter(|one| !one.may_hide_failure())
+                .map(Unanswered::to_string))
+        },
+    },
     Rule {
         code: "not_permitted",
         status: Status::Healthy,
-        problem: "this user may not see everything: disks, voters or min.insync.replicas are not checked",
+        problem: "this user may not see everything: some topics, disks, voters or min.insync.replicas are not checked",
         action: "allow DESCRIBE on the cluster, and DESCRIBE and DESCRIBE_CONFIGS on all topics",
-        find: |seen| seen.lacks_permission.then(Vec::new),
+        find: |seen| seen.may_lack_topics().then(Vec::new),
     },
 ];
 
@@ -396,6 +457,16 @@ pub(super) fn partitions(
     any(found
         .iter()
         .map(|(topic, partition)| format!("{}-{}", topic.name, partition.index)))
+}
+
+fn counted_partitions(count: usize) -> Option<Vec<String>> {
+    let plural = if count == 1 { "" } else { "s" };
+    (count > 0).then(|| vec![format!("{count} partition{plural}")])
+}
+
+/// A broker that is decommissioned and empty may be stopping.
+fn unanswered(seen: &Observation) -> impl Iterator<Item = &Unanswered> {
+    seen.unanswered.iter().filter(|one| !seen.is_retired(one.broker))
 }
 
 fn missing_offsets(seen: &Observation, is_meant: impl Fn(&MissingOffsets) -> bool) -> Option<Vec<String>> {

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use config::host_and_port;
 use kafka_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse, MetadataResponse};
+use net::activity::{self, Question, TAG};
 use net::control_state::ControlState;
+use net::hidden_topics::HiddenTopics;
 use types::AclOperation;
 
 use crate::{AskError, Cluster, Partition, Topic, refused, retry};
@@ -84,6 +86,24 @@ impl Cluster {
     #[reactor::boxed(?Send)]
     pub async fn may_describe(&self) -> Result<bool, AskError> {
         Ok(may_describe(&self.registered_brokers().await?))
+    }
+
+    /// Whether the metadata lacks topics because this client may not describe them. Without DESCRIBE on the cluster it may, and so it
+    /// may if the question fails. Kafka and earlier versions do not tell.
+    #[reactor::boxed(?Send)]
+    pub async fn may_lack_topics(&self) -> Result<bool, AskError> {
+        if !self.may_describe().await? {
+            return Ok(true);
+        }
+        let request = DescribeClusterRequest::default()
+            .with_endpoint_type(1)
+            .with_unknown_tagged_field(TAG, activity::encode(&Question::HiddenTopics));
+        let Ok(answer) = self.ask_any(&request).await else {
+            return Ok(true);
+        };
+        let hidden = answer.unknown_tagged_fields.get(&TAG);
+        let hidden = hidden.and_then(|json| activity::decode::<HiddenTopics>(json));
+        Ok(hidden.is_some_and(|hidden| hidden.topic_count > 0))
     }
 
     pub(super) async fn registered_brokers(&self) -> Result<DescribeClusterResponse, AskError> {

@@ -19,7 +19,7 @@ pub struct Verdict {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Status {
     Healthy,
-    /// Clients are served, but something has failed. Do not stop another broker.
+    /// Clients are served, but something has failed or is unknown. Do not stop another broker.
     Degraded,
     /// Some reads or writes fail.
     Unavailable,
@@ -88,7 +88,7 @@ mod tests {
     use net::stalls::StalledWork;
     use types::{Offset, PartitionId};
 
-    use super::super::{Directory, MetadataLog};
+    use super::super::{Directory, Fact, MetadataLog, NoAnswer, Unanswered};
     use super::*;
     use crate::{Partition, Topic};
 
@@ -241,6 +241,74 @@ mod tests {
         assert_eq!(offline, "degraded log_dirs_offline[/data on broker 1]");
         let full = verdict(|seen| seen.directories[0].space = Some((GB / 10, 100 * GB)));
         assert_eq!(full, "degraded log_dirs_full[/data on broker 1]");
+    }
+
+    /// Breaks in production: the operator learns from an outage that the quorum tolerated no failure.
+    #[test]
+    fn a_quorum_that_tolerates_no_failure_is_named() {
+        let with = |voters: &[i32]| verdict(|seen| seen.voters = voters.to_vec());
+        assert_eq!(with(&[1, 2, 3]), "healthy");
+        assert_eq!(with(&[1, 2]), "degraded two_voters[1,2]");
+        assert_eq!(with(&[1]), "healthy only_voter[1]");
+    }
+
+    /// Breaks in production: a timeout hides a damaged replica, or Kafka and old brokers are never healthy.
+    #[test]
+    fn a_question_without_an_answer_is_named() {
+        let with = |log: MetadataLog, fact, cause| {
+            verdict(|seen| {
+                seen.metadata_log = log;
+                seen.unanswered = vec![Unanswered {
+                    broker: 2,
+                    fact,
+                    cause,
+                }];
+            })
+        };
+        let failed = || NoAnswer::Failed("timeout".to_owned());
+        assert_eq!(
+            with(MetadataLog::Writable, Fact::Damage, failed()),
+            "degraded unanswered[damaged replicas on broker 2 (timeout)]"
+        );
+        assert_eq!(
+            with(MetadataLog::Writable, Fact::Panics, failed()),
+            "healthy not_checked[panics on broker 2 (timeout)]"
+        );
+        assert_eq!(
+            with(MetadataLog::Writable, Fact::Stalls, NoAnswer::UnknownQuestion),
+            "healthy not_checked[stalled work on broker 2 (its version does not tell)]"
+        );
+        assert_eq!(
+            with(MetadataLog::Unknown, Fact::Stalls, NoAnswer::UnknownQuestion),
+            "healthy"
+        );
+        assert_eq!(
+            verdict(|seen| seen.store = Some("quorum".to_owned())),
+            "degraded unanswered[the voters]"
+        );
+    }
+
+    /// Breaks in production: the monitoring's user sees one team's topics, and calls the cluster healthy during another team's outage.
+    #[test]
+    fn topics_that_the_user_may_not_describe_count() {
+        let with = |unavailable_partition_count, under_replicated_partition_count| {
+            verdict(|seen| {
+                seen.hidden = net::hidden_topics::HiddenTopics {
+                    topic_count: 1,
+                    unavailable_partition_count,
+                    under_replicated_partition_count,
+                }
+            })
+        };
+        assert_eq!(with(0, 0), "healthy not_permitted[]");
+        assert_eq!(
+            with(0, 2),
+            "degraded hidden_partitions_under_replicated[2 partitions] not_permitted[]"
+        );
+        assert_eq!(
+            with(1, 0),
+            "unavailable hidden_partitions_unavailable[1 partition] not_permitted[]"
+        );
     }
 
     /// Breaks in production: a broker with an empty disk in place of the old one passes for healthy.

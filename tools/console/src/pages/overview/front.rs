@@ -38,6 +38,9 @@ pub async fn show(visit: &Visit) -> Outcome {
             }
         }
         (html::section("Brokers", brokers::table(visit, &all)))
+        div #counted data-live {
+            @if survey.seen.may_lack_topics() { p.remark { "Leaders and replicas are counted only for the topics that you may describe." } }
+        }
         div #control data-live {
             div.columns {
                 (html::section("Controller", controller(&survey)))
@@ -60,27 +63,30 @@ fn figures(survey: &Survey, brokers: &[Surveyed<'_>]) -> Html {
     let topics = survey.seen.topics.iter().filter(|topic| !topic.is_internal);
     let partition_count = topics.clone().map(|topic| topic.partitions.len()).sum();
     let up_count = brokers.iter().filter(|one| one.is_up()).count();
+    let sum = |is_partial: bool, text: String| html! { @if is_partial { small { "at least" } " " } (text) };
+    let lacks_topics = survey.seen.may_lack_topics();
     let mut figures = vec![
         (
             "Brokers up",
             html! { (up_count) " " small { "of " (brokers.len()) } },
         ),
-        ("Topics", html! { (count(topics.count())) }),
-        ("Partitions", html! { (count(partition_count)) }),
+        ("Topics", sum(lacks_topics, count(topics.count()))),
+        ("Partitions", sum(lacks_topics, count(partition_count))),
     ];
     let buckets = survey.seen.buckets.iter().map(|(_, bucket)| bucket);
     if !survey.seen.buckets.is_empty() {
         let remote_bytes = buckets.clone().map(|bucket| bucket.remote_bytes).sum();
         let lag_bytes = buckets.map(|bucket| bucket.lag_bytes).sum();
-        figures.push(("In the bucket", html! { (number::bytes(remote_bytes)) }));
-        figures.push(("To upload", html! { (number::bytes(lag_bytes)) }));
+        let lacks_brokers = survey.seen.buckets.len() < brokers.len();
+        figures.push(("In the bucket", sum(lacks_brokers, number::bytes(remote_bytes))));
+        figures.push(("To upload", sum(lacks_brokers, number::bytes(lag_bytes))));
     }
     figures.extend(survey.activity.iter().flat_map(traffic::figures));
     html::figures(&figures)
 }
 
 fn first_steps(survey: &Survey, brokers: &[Surveyed<'_>]) -> Html {
-    if survey.seen.lacks_permission {
+    if survey.seen.may_lack_topics() {
         let advice = html! { p { "The cluster has none, or you lack DESCRIBE on them. An administrator can allow that with an ACL." } };
         return html::empty("No topics that you may see", advice);
     }
@@ -105,7 +111,7 @@ fn remarks(activity: &Activity, brokers: &[Surveyed<'_>]) -> Html {
     let throttled = activity.throttled().map(|(_, one)| (&one.user, &one.client_id));
     let throttled_count = throttled.lean_collect::<BTreeSet<_>>().len();
     html! {
-        @if !missing.is_empty() { p.remark { "The charts lack the traffic of " (links(&missing)) ", also that of the past." } }
+        @if !missing.is_empty() { p.remark { "The figures and charts lack the traffic of " (links(&missing)) ", also that of the past." } }
         @if throttled_count > 0 {
             p.remark { "Quotas delay " (html::counted(throttled_count, "client")) " now: see " a href=(Link::to("quotas")) { "Quotas" } "." }
         }

@@ -15,11 +15,15 @@ use crate::link::Link;
 const SUBJECTS_SHOWN: usize = 8;
 
 pub fn show(verdict: &Verdict) -> Html {
+    let is_partial = |reason: &Reason| matches!(reason.code, "not_permitted" | "not_checked");
     let (title, meaning) = match verdict.status {
+        Status::Healthy if verdict.reasons.iter().any(is_partial) => {
+            ("Healthy as far as checked", "The notes say what is not checked.")
+        }
         Status::Healthy => ("Healthy", "Every broker answers, and every replica is in sync."),
         Status::Degraded => (
             "Degraded",
-            "Clients are served, but something has failed. Do not stop another broker.",
+            "Clients are served, but something has failed or is unknown. Do not stop another broker.",
         ),
         Status::Unavailable => ("Unavailable", "Some reads or writes fail."),
     };
