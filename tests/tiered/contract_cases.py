@@ -42,7 +42,7 @@ def level(shell):
 
 def orders(shell):
     """The number of deleted topics whose folders are not known to be empty."""
-    return shell.text("config describe --broker default").count("ringlog.remote.deleting.")
+    return len(shell.json("topic list-deleted"))
 
 
 def fill(shell, place, topic):
@@ -175,7 +175,7 @@ def way_back(t, place):
 
 
 def three_brokers(t, place):
-    cluster = Cluster("quorum", settings=place.settings, name="contract")
+    cluster = Cluster("quorum", settings=place.settings | {"ringlog.remote.keep.deleted.ms": "86400000"}, name="contract")
     t.keep(*cluster.nodes)
     del cluster[3].settings["ringlog.remote.url"]
     with cluster:
@@ -189,18 +189,31 @@ def three_brokers(t, place):
             cluster[3].restart()
             wait_until(lambda: shell.run(f"topic create t -p 1 -r 3 {TIERED}")[0] == 0, "the creation")
 
-        with t.case("topics are deleted while the bucket is away, and a new controller empties their folders"):
+        with t.case("a topic that is deleted on three brokers comes back with its replicas"):
+            shell.text(f"topic create undone -p 1 -r 3 {TIERED}")
+            fill(shell, place, "undone")
+            shell.text("cluster upload")
+            shell.text("topic delete undone --yes")
+            wait_until(lambda: shell.run("topic restore", *place.flags, "undone", "--dry-run")[0] == 0, "all brokers to know the deletion")
+            shell.text("topic restore", *place.flags, "undone")
+            cluster.await_in_sync("undone")
+            shell.produce("undone", 0, 1)
+            assert len(shell.text("consume undone --from earliest --to-end").splitlines()) == 451
+
+        with t.case("topics are purged while the bucket is away, and a new controller empties their folders"):
             shell.text("topic create compacted -p 1 -r 3 -c cleanup.policy=compact")
             shell.text("produce compacted -K :", input=b"k:v\n")
             wait_until(lambda: place.keys(r"/topics/compacted-.*\.log$"), "the backup")
             folders = [fill(shell, place, "t"), place.manifest_key("compacted").removesuffix("0/manifest.json")]
             with place.proxy.outage():
                 shell.text("topic delete t compacted --yes")
+                shell.text(f"topic create t -p 1 -r 3 {TIERED}")
+                wait_until(lambda: orders(shell) == 2, "the kept topics")
+                for topic in ["t", "compacted"]:
+                    shell.text(f"topic purge {topic} --yes")
                 controller = cluster[cluster.controller()]
                 controller.kill()
                 controller.start()
-                shell.text(f"topic create t -p 1 -r 3 {TIERED}")
-                wait_until(lambda: orders(shell) == 2, "the orders")
                 assert all(place.list(folder) for folder in folders)
             wait_until(lambda: not orders(shell), "the end of the orders")
             assert not any(place.list(folder) for folder in folders), place.list()

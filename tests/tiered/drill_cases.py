@@ -65,7 +65,7 @@ def drill(t, store):
             assert tools.read(topic)[50][1].startswith("drill0.")
         assert json.loads(tools.client("committed", "billing", "orders", 1)) == [[20, "note 0"]]
         tools.run("topic", "delete", "profiles")
-        assert "ringlog.remote.deleting." not in tools.configs("--broker", "default")
+        assert not tools.json("topic", "list-deleted")
         wait_until(lambda: tools.run("cluster", "health", check=False)[0] == 0, "a healthy cluster")
         assert contents(place) == before and not proxy.writes(), proxy.writes()
 
@@ -105,7 +105,7 @@ def drill(t, store):
         tools.await_upload("own", 0, 50)
         assert "already has topic orders" in tools.refusal()
         tools.run("topic", "delete", "orders", "own")
-        wait_until(lambda: "ringlog.remote.deleting." not in tools.configs("--broker", "default"), "the purge")
+        wait_until(lambda: not tools.json("topic", "list-deleted"), "the purge")
         assert not proxy.writes(old_id) and max(old.read("orders")) == 79
 
     with t.case("a real restore says that the old cluster has just written, and asks on a terminal"), Terminal() as terminal:

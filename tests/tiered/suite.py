@@ -14,7 +14,7 @@ from places import Store
 from suite import TARGET, Skip
 
 PARTS = ["contract", "bucket", "cloud", "log", "writer", "reader", "restore", "rebuild", "drill", "successor",
-         "mishap", "keeping", "monitoring", "stores"]
+         "mishap", "keeping", "deleted", "monitoring", "stores"]
 
 
 def run(t):

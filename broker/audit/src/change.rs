@@ -16,6 +16,11 @@ pub enum Change {
     TopicDeleted {
         topic: String,
     },
+    /// The objects that the bucket has kept of a deleted topic.
+    TopicPurged {
+        topic: String,
+        id: String,
+    },
     PartitionsAdded {
         topic: String,
         /// The new total.
@@ -138,6 +143,10 @@ impl Change {
                 (AclOperation::Create, TOPIC, topic.as_str(), details)
             }
             Change::TopicDeleted { topic } => (AclOperation::Delete, TOPIC, topic.as_str(), none),
+            Change::TopicPurged { topic, id } => {
+                let details = format!("purge the objects of the deleted topic with the id {id}");
+                (AclOperation::Delete, TOPIC, topic.as_str(), details)
+            }
             Change::PartitionsAdded { topic, partitions } => {
                 let details = format!("partitions={partitions}");
                 (AclOperation::Alter, TOPIC, topic.as_str(), details)
@@ -262,6 +271,9 @@ impl Change {
             }
             Change::TopicDeleted { topic } => {
                 tracing::info!(target: AUDIT, topic, %client, client_id, principal, "topic deleted")
+            }
+            Change::TopicPurged { topic, id } => {
+                tracing::info!(target: AUDIT, topic, id, %client, client_id, principal, "deleted topic purged")
             }
             Change::PartitionsAdded { topic, partitions } => {
                 tracing::info!(target: AUDIT, topic, partitions, %client, client_id, principal, "partitions added");

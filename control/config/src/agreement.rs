@@ -31,6 +31,7 @@ const MUST_AGREE: &[&str] = &[
     "offsets.retention.minutes",
     "producer.id.expiration.ms",
     "transactional.id.expiration.ms",
+    "ringlog.remote.keep.deleted.ms",
     // the records that a leader accepts
     "message.max.bytes",
     "compression.type",

@@ -1,4 +1,5 @@
-//! The configs in which the controller keeps the state of mirrors and the balancer, and the store's history. They configure nothing.
+//! The configs in which the controller keeps the state of mirrors, the balancer and deleted topics, and the store's history.
+//! They configure nothing.
 
 use super::alter::Resource;
 use super::balance::BALANCE_STATE_PREFIX;
@@ -6,6 +7,7 @@ use super::error::ConfigError;
 use super::layers::Overrides;
 use super::mirror::{MIRROR, MIRROR_STATE_PREFIX};
 use super::mirror_rules::is_mirror_state;
+use super::remote_rules::KEPT_PREFIX;
 use super::replica_counts::WANTED_REPLICAS;
 
 /// Names the stores of the last move.
@@ -17,6 +19,7 @@ pub const STORE_STARTS: &str = "ringlog.store.starts";
 pub fn is_controller_state(config_name: &str) -> bool {
     is_mirror_state(config_name)
         || config_name.starts_with(BALANCE_STATE_PREFIX)
+        || config_name.starts_with(KEPT_PREFIX)
         || config_name == STORE_MOVED
         || config_name == STORE_STARTS
         || config_name == WANTED_REPLICAS
@@ -59,6 +62,9 @@ fn writers(resource: Resource, name: &str) -> Option<&'static str> {
         Resource::Topic => (name == MIRROR).then_some(OF_MIRRORS),
         Resource::Broker | Resource::BrokerDefault if name.starts_with(BALANCE_STATE_PREFIX) => {
             Some("the balancer and ringlog cluster decommission")
+        }
+        Resource::Broker | Resource::BrokerDefault if name.starts_with(KEPT_PREFIX) => {
+            Some("the deletion, the restore and the purge of a topic")
         }
         Resource::Broker | Resource::BrokerDefault if name == STORE_MOVED => {
             Some("moves of the metadata store")

@@ -12,6 +12,8 @@ use super::view::ConfigView;
 
 /// Start of the names of the cluster configs that list deleted topics, until their folders in the bucket are empty.
 pub const DELETING_PREFIX: &str = "ringlog.remote.deleting.";
+/// Start of the names of the cluster configs that describe deleted topics, while the bucket keeps their objects for a restore.
+pub const KEPT_PREFIX: &str = "ringlog.remote.kept.";
 
 /// The value of a local limit that means: as the whole log.
 const AS_WHOLE_LOG: i64 = -2;

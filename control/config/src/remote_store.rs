@@ -21,6 +21,9 @@ const REGION: &str = "ringlog.remote.region";
 const CREDENTIALS: &str = "ringlog.remote.credentials";
 const ACCESS_KEY: &str = "ringlog.remote.access.key";
 const SECRET_KEY: &str = "ringlog.remote.secret.key";
+const HOUR_MS: u64 = 60 * 60 * 1000;
+/// Long enough to notice a mistake after a holiday, and well within the month that the GDPR allows for an erasure.
+const KEEP_DELETED_MS: u64 = 7 * 24 * HOUR_MS;
 
 /// Tiered storage of a broker that has `ringlog.remote.url`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,6 +35,8 @@ pub struct RemoteConfig {
     pub upload_ms: u64,
     /// Time between an object's removal from the manifest and its deletion.
     pub delete_delay_ms: u64,
+    /// Time between the deletion of a topic and that of its objects.
+    pub keep_deleted_ms: u64,
     /// Interval of the backups of the metadata, the offsets and the compacted topics.
     pub backup_ms: u64,
     /// The broker never writes to the bucket.
@@ -96,11 +101,20 @@ impl RemoteConfig {
         })?;
         let store = RemoteStore::read(&url, broker)?;
         outside_log_dirs(&store.url, broker)?;
+        let delete_delay_ms = broker.amount("ringlog.remote.delete.delay.ms");
+        // An operator shortens the delay so that deleted data leaves the bucket soon. A deleted topic must not outlast that unasked.
+        let keep_deleted_ms = match delete_delay_ms {
+            ..HOUR_MS => delete_delay_ms,
+            _ => KEEP_DELETED_MS,
+        };
         Ok(Some(RemoteConfig {
             store,
             task_interval_ms: broker.amount("remote.log.manager.task.interval.ms"),
             upload_ms: broker.amount("ringlog.remote.upload.ms"),
-            delete_delay_ms: broker.amount("ringlog.remote.delete.delay.ms"),
+            delete_delay_ms,
+            keep_deleted_ms: broker
+                .limit("ringlog.remote.keep.deleted.ms")
+                .unwrap_or(keep_deleted_ms),
             backup_ms: broker.amount("ringlog.remote.backup.ms"),
             is_read_only: broker.boolean(REMOTE_READ_ONLY),
         }))

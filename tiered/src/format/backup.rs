@@ -30,6 +30,9 @@ pub struct MetadataBackup {
     pub topics: Vec<SavedTopic>,
     /// Folders of deleted topics that may still have objects.
     pub deleted_folders: Vec<String>,
+    /// The deleted topics whose objects are kept for a restore. Their folders are among `deleted_folders`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kept_topics: Vec<SavedTopic>,
     /// Dynamic configs of all resources but topics.
     pub configs: Vec<SavedConfigs>,
     pub acls: Vec<SavedAcl>,

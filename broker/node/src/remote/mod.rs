@@ -7,6 +7,6 @@ mod problem;
 mod storage;
 pub mod upload_rounds;
 
-pub use folder::topic_folder;
+pub use folder::{deleted_folder, topic_folder};
 pub use problem::Problem;
 pub use storage::RemoteStorage;

@@ -5,7 +5,7 @@
 //! | `uploads` | uploads the segments of the partitions that this broker leads, and deletes those that expire |
 //! | `recovery` | compares a leader's log with the bucket after an unclean election or a restore |
 //! | `backup` | saves the cluster's metadata and the groups' offsets |
-//! | `purge` | empties the folders of deleted topics |
+//! | `purge` | empties the folders of deleted topics, once their time for a restore is over |
 //! | `drill` | takes the place of all but `recovery` on a broker that only reads the bucket |
 
 mod backup;

@@ -1,4 +1,4 @@
-//! Empties the folders of deleted topics, on the controller's broker.
+//! Empties the folders of deleted topics, on the controller's broker. A [`KeptTopic`] first has to expire, or a user has to purge it.
 //!
 //! Each folder is emptied twice. A leader that has not yet learnt of the deletion may finish an upload after the first time,
 //! and some stores let it create its manifest again. The order stays in the metadata until the second time has succeeded.
@@ -9,14 +9,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use metadata::controller::{DeletedFolder, Response};
-use node::remote::{Problem, RemoteStorage};
+use metadata::controller::{DeletedFolder, KeptTopic, Request, Response};
+use node::remote::{Problem, RemoteStorage, deleted_folder};
 use reactor::Instant;
 use shard::{Shard, ShardId};
 use tiered::bucket::{BucketError, Condition, Version};
 use tiered::catalog::{Catalog, CatalogError};
 use tiered::format::{FormatError, Manifest, PartitionFolder, RandomId, TopicFolder, Writer};
-use types::{LeaderEpoch, Offset};
+use types::{LeaderEpoch, Offset, Timestamp};
 use uuid::Uuid;
 
 /// Longest pause between the two times. Longer than a broker's session and a request together; a guess.
@@ -56,6 +56,9 @@ pub async fn run(shard: Rc<Shard>, remote: Arc<RemoteStorage>) {
     let mut has_failed = false;
     while !shard.partitions.is_stopping() {
         reactor::sleep(Duration::from_millis(remote.config.task_interval_ms)).await;
+        if may_delete(&shard, &remote) {
+            purge_expired(&shard, remote.config.keep_deleted_ms).await;
+        }
         let image = shard.image();
         let earlier = std::mem::take(&mut emptied_at);
         let mut failure = None;
@@ -66,13 +69,11 @@ pub async fn run(shard: Rc<Shard>, remote: Arc<RemoteStorage>) {
             if !is_due || !may_delete(&shard, &remote) {
                 continue;
             }
-            let (folder, generation) = match &deleted.restored {
-                Some(restored) => (TopicFolder::at(&restored.prefix), restored.generation),
-                None => (
-                    TopicFolder::new(image.cluster_id(), &deleted.topic, deleted.topic_id),
-                    0,
-                ),
-            };
+            let folder = deleted_folder(image.cluster_id(), &deleted);
+            let generation = deleted
+                .restored
+                .as_ref()
+                .map_or(0, |restored| restored.generation);
             let fence = if has_failed {
                 Fence::Attempted
             } else {
@@ -108,6 +109,22 @@ fn may_delete(shard: &Shard, remote: &RemoteStorage) -> bool {
     node.control.controller_broker() == Some(node.id)
         && node.session.is_live(reactor::now())
         && (remote.is_writable() || may_be_full)
+}
+
+/// Turns the kept topics whose time is over into orders. After a failure, the next round continues.
+async fn purge_expired(shard: &Shard, keep_ms: u64) {
+    let now = shard.node.session.clock().earliest(Timestamp(reactor::wall_ms()));
+    let expired = KeptTopic::expired(KeptTopic::all(&shard.image()), keep_ms, now);
+    for topic in expired {
+        if shard
+            .call_controller(Request::PurgeTopic(topic.purge()))
+            .await
+            .is_err()
+        {
+            return;
+        }
+        tracing::info!(topic = topic.name, "the bucket no longer keeps a deleted topic");
+    }
 }
 
 /// Removes the order from the metadata. After a failure it is still there, and the next round repeats this.

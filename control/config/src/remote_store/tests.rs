@@ -26,6 +26,24 @@ fn the_url_alone_switches_tiered_storage_on() {
     assert!(warnings.is_empty(), "{warnings:?}");
 }
 
+/// Breaks in production: a deletion by mistake takes the backup with it, or an erasure misses the deadline that the operator has set up.
+#[test]
+fn deleted_topics_stay_a_week_unless_deletions_are_hurried() {
+    for (more, expected_ms) in [
+        ("", 604_800_000),
+        ("ringlog.remote.delete.delay.ms=7200000", 604_800_000),
+        ("ringlog.remote.delete.delay.ms=60000", 60_000),
+        (
+            "ringlog.remote.delete.delay.ms=60000\nringlog.remote.keep.deleted.ms=90000",
+            90_000,
+        ),
+        ("ringlog.remote.keep.deleted.ms=0", 0),
+    ] {
+        let (remote, _) = start(&format!("ringlog.remote.url=file:///mnt/old\n{more}")).unwrap();
+        assert_eq!(remote.unwrap().keep_deleted_ms, expected_ms, "{more}");
+    }
+}
+
 /// Breaks in production: a key is in the log, or a broker asks for credentials at an address that nobody has chosen.
 #[test]
 fn slips_are_rejected_without_their_secrets() {

@@ -44,6 +44,10 @@ pub(super) const SECTION: Section = Section {
                 "Time between a segment's removal from the remote log and the deletion of its objects, so that reads \
                  in progress can finish.",
             ),
+        long("ringlog.remote.keep.deleted.ms").at_least(0).ms().doc(
+            "How long the bucket keeps the objects of a deleted topic, for ringlog topic restore. Unset: seven days, or \
+             ringlog.remote.delete.delay.ms if that is below an hour.",
+        ),
         long("ringlog.remote.backup.ms")
             .default("600000")
             .at_least(1)

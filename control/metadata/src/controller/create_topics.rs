@@ -169,9 +169,10 @@ impl Controller {
             None => self.check_schemas_configs(&topic.name, &configs, image)?,
         }
         let restored = tiering::restored(&configs);
-        if let Some(restored) = &restored {
-            tiering::check_folder(restored, image, records)?;
-        }
+        let claim = match &restored {
+            Some(restored) => tiering::claim_folder(restored, image, records)?,
+            None => None,
+        };
         let ranking = self.with_config_view(image, |view| LeaderRanking::read(&view, &configs));
         let mut partitions = if topic.assignments.is_empty() {
             self.place(context, topic, &ranking, image, &mut taken.directories)?
@@ -199,6 +200,7 @@ impl Controller {
         let replication_factor = partitions.first().map_or(0, |first| first.replicas.len());
         records
             .extend(numbered(&partitions).map(|(number, partition)| partition.to_record(id, number).into()));
+        records.extend(claim);
         taken.insert(&topic.name);
         Ok(CreatedTopic {
             id,

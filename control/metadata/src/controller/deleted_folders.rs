@@ -1,13 +1,15 @@
 //! Folders in the bucket that must be emptied, because their topics were deleted.
 //!
-//! The batch that removes a topic also sets the cluster config `ringlog.remote.deleting.<topic id>`, so the order outlives an
-//! outage of the bucket and a change of the controller. Nothing is deleted merely because the image lacks its topic.
+//! The order is the cluster config `ringlog.remote.deleting.<topic id>`, so it outlives an outage of the bucket and a change of the
+//! controller. The purge of a [`KeptTopic`] sets it, and so does the deletion of a topic that is not kept. Nothing is deleted merely
+//! because the image lacks its topic.
 
 use config::{DELETING_PREFIX, REMOTE_STORAGE_ENABLE, Restored};
-use types::UuidText;
+use types::{Timestamp, UuidText};
 use uuid::Uuid;
 
 use super::decider::Controller;
+use super::kept_topics::KeptTopic;
 use super::request::{
     IncrementalAlterConfigs, IncrementalAlterConfigsResource, IncrementalOperation, Request,
 };
@@ -56,6 +58,14 @@ impl DeletedFolder {
         })
     }
 
+    /// Whether this is the folder with that path.
+    pub(super) fn is_at(&self, prefix: &str) -> bool {
+        match &self.restored {
+            Some(restored) => restored.prefix == prefix,
+            None => tiering::first_topic_id(prefix) == Some(self.topic_id),
+        }
+    }
+
     fn parse(name: &str, value: &str) -> Option<DeletedFolder> {
         let topic_id = UuidText::parse(name.strip_prefix(DELETING_PREFIX)?)?;
         let (topic, restored) = match value.split_once(',') {
@@ -73,7 +83,7 @@ impl DeletedFolder {
         format!("{DELETING_PREFIX}{}", UuidText(self.topic_id))
     }
 
-    fn record(&self) -> Record {
+    pub(super) fn record(&self) -> Record {
         let value = match &self.restored {
             Some(restored) => format!("{},{restored}", self.topic),
             None => self.topic.clone(),
@@ -83,10 +93,11 @@ impl DeletedFolder {
 }
 
 impl Controller {
-    /// The orders to empty the folders of topics that are being deleted. None in a cluster without a bucket.
-    pub(super) fn order_deletions<'a>(
+    /// The records that keep the folders of topics that are being deleted, or order to empty them. None in a cluster without a bucket.
+    pub(super) fn release_folders<'a>(
         &self,
         topics: impl Iterator<Item = &'a TopicImage>,
+        now: Timestamp,
         image: &ClusterImage,
     ) -> Vec<Record> {
         let mut brokers = image.brokers().values();
@@ -101,6 +112,10 @@ impl Controller {
             let configs = configs.map_or(&none, |configs| &**configs);
             let config = self.with_config_view(image, |view| view.deletion(configs));
             if config.restored.as_ref().is_some_and(Restored::is_drill) {
+                continue;
+            }
+            if KeptTopic::would_keep(topic, &config, image) {
+                records.push(KeptTopic::of(topic, configs, &config, now, image).record());
                 continue;
             }
             let has_objects = configs.contains_key(REMOTE_STORAGE_ENABLE)

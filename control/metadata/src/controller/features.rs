@@ -49,6 +49,8 @@ const WITH_AUDIT: i16 = 7;
 const WITH_LOG_REPORTS: i16 = 8;
 /// The first level of [`RINGLOG_FEATURE`] whose new leaders fetch the last records of the old ones.
 const WITH_LEADER_TRANSFERS: i16 = 9;
+/// The first level of [`RINGLOG_FEATURE`] that keeps the objects of deleted topics.
+const WITH_KEPT_TOPICS: i16 = 10;
 /// Feature levels that this version supports: feature, minimum, maximum. Besides `metadata.version`, these
 /// are levels that an adopted Kafka 4 cluster may have. Support for a level does not mean that the feature's
 /// APIs are served.
@@ -64,7 +66,7 @@ pub const FEATURE_RANGES: [(&str, i16, i16); 12] = [
     (SHARE_VERSION_FEATURE, 0, 2),
     (STREAMS_VERSION_FEATURE, 0, 1),
     (TRANSACTION_VERSION_FEATURE, 0, 2),
-    (RINGLOG_FEATURE, 0, WITH_LEADER_TRANSFERS),
+    (RINGLOG_FEATURE, 0, WITH_KEPT_TOPICS),
     (MIRROR_VERSION_FEATURE, 0, MIRROR_VERSION),
     (BALANCE_VERSION_FEATURE, 0, BALANCE_VERSION),
     (super::store_move::STORE_ENDED_FEATURE, 0, 1),
@@ -101,6 +103,11 @@ pub fn all_know_audit(image: &ClusterImage) -> bool {
 /// the report of an older broker.
 pub fn all_report_logs(image: &ClusterImage) -> bool {
     all_have(image, WITH_LOG_REPORTS)
+}
+
+/// Whether all registered nodes know kept topics. An older one would neither purge them, nor name them as deleted in its backups.
+pub(super) fn all_keep_deleted_topics(image: &ClusterImage) -> bool {
+    all_have(image, WITH_KEPT_TOPICS)
 }
 
 /// Whether the broker answers the fetches of its successor as a leader. An older one would let that wait in vain.

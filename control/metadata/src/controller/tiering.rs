@@ -11,6 +11,7 @@ use uuid::Uuid;
 use super::decider::Context;
 use super::deleted_folders::DeletedFolder;
 use super::error::ApiError;
+use super::kept_topics::KeptTopic;
 use super::{configs, producer_ids};
 use crate::image::{
     BrokerImage, ClusterImage, ConfigMap, ConfigResource, LeaderRecovery, PartitionImage, ResourceKind,
@@ -97,6 +98,12 @@ pub(super) fn check_level(level: i16, image: &ClusterImage) -> Result<(), String
             if let Some((topic, _)) = topic_configs(image).find(|(_, configs)| depends(configs)) {
                 return Err(format!("Topic {} is tiered or restored.", topic.name));
             }
+            if let Some(kept) = KeptTopic::all(image).next() {
+                return Err(format!(
+                    "The bucket keeps the deleted topic {}: erase it with ringlog topic purge.",
+                    kept.name
+                ));
+            }
             match DeletedFolder::all(image).next() {
                 Some(folder) => Err(format!(
                     "The bucket still has the folder of the deleted topic {}.",
@@ -123,28 +130,25 @@ pub(super) fn restored(configs: &ConfigMap) -> Option<Restored> {
 }
 
 /// Checks that no other topic has the folder, also among those that `records` create. Two topics would delete each other's
-/// objects.
-pub(super) fn check_folder(new: &Restored, image: &ClusterImage, records: &[Record]) -> Result<(), ApiError> {
+/// objects. If the folder is that of a kept topic, this returns the record that saves it from its purge.
+pub(super) fn claim_folder(
+    new: &Restored,
+    image: &ClusterImage,
+    records: &[Record],
+) -> Result<Option<Record>, ApiError> {
     let taken = |why: String| {
         let message = format!("The folder {} cannot be restored: {why}.", new.prefix);
         Err(ApiError::new(ErrorCode::InvalidConfig, message))
     };
     let first_id = first_topic_id(&new.prefix);
     let is_same = |other: &Restored| other.prefix == new.prefix;
-    let mut deleted = DeletedFolder::all(image);
-    let is_deleted = |folder: &DeletedFolder| match &folder.restored {
-        Some(other) => is_same(other),
-        None => Some(folder.topic_id) == first_id,
-    };
-    if let Some(folder) = deleted.find(is_deleted) {
+    if let Some(folder) = DeletedFolder::all(image).find(|folder| folder.is_at(&new.prefix)) {
         return taken(format!(
             "it is being emptied, because topic {} was deleted",
             folder.topic
         ));
     }
     let first = first_id.and_then(|id| image.topic(id)).map(|topic| &*topic.name);
-    let mut existing = topic_configs(image);
-    let existing = existing.find(|(_, configs)| restored(configs).is_some_and(|other| is_same(&other)));
     let in_request = records.iter().find_map(|record| match record {
         Record::Config(config) if config.name == RESTORED => {
             let other = Restored::parse(config.value.as_deref()?).ok()?;
@@ -152,14 +156,25 @@ pub(super) fn check_folder(new: &Restored, image: &ClusterImage, records: &[Reco
         }
         _ => None,
     });
-    match first.or(existing.map(|(topic, _)| &*topic.name)).or(in_request) {
-        Some(topic) => taken(format!("topic {topic} uses it")),
-        None => Ok(()),
+    if let Some(topic) = first.or(restored_user(image, is_same)).or(in_request) {
+        return taken(format!("topic {topic} uses it"));
+    }
+    match KeptTopic::all(image).find(|kept| kept.folder().is_at(&new.prefix)) {
+        // The deletion of a drill's topic leaves its folder alone, so nothing would ever empty it.
+        Some(kept) if new.is_drill() => taken(format!("it belongs to the deleted topic {}", kept.name)),
+        kept => Ok(kept.map(|kept| kept.removal())),
     }
 }
 
+/// The name of a restored topic whose folder `is_wanted` accepts.
+pub(super) fn restored_user(image: &ClusterImage, is_wanted: impl Fn(&Restored) -> bool) -> Option<&str> {
+    let found =
+        topic_configs(image).find(|(_, configs)| restored(configs).is_some_and(|other| is_wanted(&other)));
+    found.map(|(topic, _)| &*topic.name)
+}
+
 /// The id of the topic for which a folder was created. Its 22 characters end the folder's name.
-fn first_topic_id(prefix: &str) -> Option<Uuid> {
+pub(super) fn first_topic_id(prefix: &str) -> Option<Uuid> {
     UuidText::parse(prefix.get(prefix.len().checked_sub(22)?..)?)
 }
 

@@ -312,7 +312,7 @@ impl ClusterImage {
             }
         }
         // A change for all brokers makes each of them visit all its partitions.
-        if record.name.starts_with(config::DELETING_PREFIX) {
+        if record.name.starts_with(config::DELETING_PREFIX) || record.name.starts_with(config::KEPT_PREFIX) {
             delta.deleted_folders = true;
         } else if record.name.starts_with(config::MIRROR_STATE_PREFIX) {
             delta.mirror_links = true;

@@ -329,6 +329,10 @@ impl BrokerWatch {
                 let so_far = self.own_clock.trusted(context.now);
                 context.majority_clock = self.clocks.borrow().majority(context.now, registered, so_far);
             }
+            if request.deletes_topics() {
+                // The bucket keeps a deleted topic from this time on. A clock that is behind must not shorten that (invariant 23).
+                context.wall_clock = self.own_clock.latest(context.wall_clock);
+            }
             self.controller.decide(context, request, image)
         })
     }

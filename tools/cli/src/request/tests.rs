@@ -56,7 +56,7 @@ fn every_field_of_a_request_survives_its_command_line() {
         crate::Audit: "audit --last 1000";
         cluster::activity::Activity: "cluster activity --broker 1 --history";
         cluster::balance::Balance: "cluster balance", "cluster balance --no-preview";
-        cluster::clients::Clients: "cluster clients", "cluster clients --broker 1 --by software --search 'a b' --sort out --limit 5";
+        cluster::clients::Clients: "cluster clients", "cluster clients --broker 1 --by software --search 'a b' --sort out --limit 5 --internal";
         cluster::decommission::Decommission:
             "cluster decommission 4 5", "cluster decommission 4 --directory /b --dry-run", "cluster decommission --from 3";
         cluster::elect_leaders::ElectLeaders: "cluster elect-leaders", "cluster elect-leaders t:0,1 --unclean";
@@ -103,7 +103,7 @@ fn every_field_of_a_request_survives_its_command_line() {
         schema::diff::Diff: "schema diff s 1 latest";
         schema::list::List: "schema list", "schema list s --deleted";
         schema::register::Register: "schema register s /dev/stdin --format json";
-        schema::show::Show: "schema show s", "schema show s 2 --deleted", "schema show --id 7";
+        schema::show::Show: "schema show s", "schema show s 2 --deleted", "schema show --id 7", "schema show s --id 7";
         topic::add_partitions::AddPartitions: "topic add-partitions t 3 --replica-assignment 1:2";
         topic::create::Create:
             "topic create t --partitions 2 --replication-factor 3 --config retention.ms=36h",
@@ -111,6 +111,8 @@ fn every_field_of_a_request_survives_its_command_line() {
         topic::delete::Delete: "topic delete t u --if-exists";
         topic::delete_records::DeleteRecords:
             "topic delete-records t:1 --before=-1", "topic delete-records t --before-time=-7d";
+        topic::deleted::ListDeleted: "topic list-deleted", "topic list-deleted t";
+        topic::deleted::Purge: "topic purge t", "topic purge t --topic-id a --topic-id=-b";
         topic::describe::Describe: "topic describe t";
         topic::list::List: "topic list", "topic list --internal --sizes --sort size";
         transaction::abort::Abort: "transaction abort x", "transaction abort --topic t --partition 0 --start-offset 9";

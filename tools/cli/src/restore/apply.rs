@@ -5,10 +5,10 @@ use config::Restored;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use tiered::bucket::Bucket;
 
-use super::fence;
 use super::plan::{Action, Mode, Plan, PlannedTopic};
 use super::settings::Settings;
 use super::topic::TOPICS_AT_ONCE;
+use super::{deleted, fence};
 use crate::CliError;
 
 /// Clients of the old cluster remember leader epochs, and elections after the last upload are unknown. A guess.
@@ -57,8 +57,7 @@ pub async fn restore(
         outcome.settings.configs(cluster, &metadata.configs).await?;
     }
     let producer_id = metadata.next_producer_id.saturating_add(PRODUCER_ID_MARGIN);
-    let creations =
-        stream::iter(&plan.topics).map(|topic| create(cluster, bucket, plan.mode, topic, producer_id));
+    let creations = stream::iter(&plan.topics).map(|topic| create(cluster, bucket, plan, topic, producer_id));
     creations.buffered(TOPICS_AT_ONCE).try_collect::<()>().await?;
     if let Some(whole) = &plan.cluster {
         outcome.settings.offsets(cluster, plan, &whole.offsets).await?;
@@ -82,7 +81,7 @@ pub async fn restore(
 async fn create(
     cluster: &Cluster,
     bucket: &Bucket,
-    mode: Mode,
+    plan: &Plan,
     topic: &PlannedTopic,
     producer_id: i64,
 ) -> Result<(), CliError> {
@@ -91,9 +90,14 @@ async fn create(
         Action::CreateEmpty => None,
         Action::Restore => {
             let old = &topic.old;
-            let (generation, latest_epoch) = match mode {
-                Mode::Drill => (0, old.latest_epoch(&old.uploaded)),
-                Mode::Real => {
+            let without_fence = match plan.mode {
+                Mode::Drill => Some(0),
+                Mode::Real if plan.source.is_destination => deleted::generation(old),
+                Mode::Real => None,
+            };
+            let (generation, latest_epoch) = match without_fence {
+                Some(generation) => (generation, old.latest_epoch(&old.uploaded)),
+                None => {
                     let (generation, partitions) = fence::topic(bucket, old).await?;
                     (generation, old.latest_epoch(&partitions))
                 }

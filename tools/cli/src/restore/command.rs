@@ -10,7 +10,7 @@ use tiered::bucket::Bucket;
 use super::destination::Destination;
 use super::plan::{Mode, Order, Plan, Scope};
 use super::source::Source;
-use super::{apply, report};
+use super::{apply, deleted, report};
 use crate::bucket::BucketFlags;
 use crate::confirm::Confirm;
 use crate::target::Target;
@@ -33,14 +33,14 @@ pub struct RestoreCluster {
 pub struct RestoreTopic {
     #[command(flatten)]
     restore: Restore,
-    /// The topic's name in the old cluster. The new cluster must not have a topic of that name.
+    /// The name of a topic that this cluster has deleted, or of one in another cluster. This cluster must not have a topic of that name.
     #[arg(value_name = "TOPIC")]
     topic: String,
 }
 
 #[derive(Debug, Args)]
 struct Restore {
-    /// The old cluster's ringlog.remote.url. The new cluster must have the same.
+    /// The ringlog.remote.url under which the records were uploaded. The brokers that get them must have the same.
     #[arg(value_name = "URL")]
     url: String,
     /// The id of the old cluster, if the bucket has several.
@@ -129,14 +129,8 @@ impl Restore {
             topic_ids: &self.topic_id,
             is_without_acls: self.without_acls,
         };
-        let destination = Destination::check(cluster, bucket, &self.url, order.mode).await?;
-        let source = Source::choose(
-            bucket,
-            self.from_cluster.as_deref(),
-            &destination.cluster_id,
-            scope.topic(),
-        )
-        .await?;
+        let destination = Destination::check(cluster, bucket, &self.url, order.mode, scope.topic()).await?;
+        let source = Source::choose(bucket, self.from_cluster.as_deref(), &destination, &order).await?;
         let plan = Plan::make(cluster, bucket, &destination, source, &order).await?;
         Ok((plan, destination))
     }
@@ -156,6 +150,7 @@ impl Restore {
             return Ok(());
         }
         let change = match scope.topic() {
+            Some(topic) if plan.source.is_destination => format!("Restore the deleted topic {topic}"),
             Some(topic) => format!("Restore topic {topic} of cluster {}", plan.source.cluster_id),
             None => format!("Restore cluster {}", plan.source.cluster_id),
         };
@@ -166,6 +161,9 @@ impl Restore {
             None => change,
         };
         self.confirm.ask(cluster, &change)?;
+        for topic in plan.topics.iter().filter(|_| plan.source.is_destination) {
+            deleted::check_still_kept(cluster, &destination, &topic.old).await?;
+        }
         let outcome = apply::restore(cluster, bucket, &plan, &destination.cluster_id).await;
         let outcome = outcome.map_err(|error| CliError::Explained {
             text: format!("{error}; the restore is incomplete, and the same command continues it"),

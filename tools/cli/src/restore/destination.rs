@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Cluster, Resource};
+use client::{Cluster, DeletedTopic, Resource};
 use config::{REMOTE_READ_ONLY, REMOTE_URL, RemoteUrl};
 use tiered::bucket::Bucket;
 use tiered::owner::Owner;
-use types::LeanCollect;
+use types::{ErrorCode, LeanCollect};
 
 use super::plan::Mode;
 use super::source::get;
@@ -20,6 +20,8 @@ pub struct Destination {
     pub broker_count: usize,
     /// Numbers of partitions, by topic.
     pub topics: BTreeMap<String, usize>,
+    /// The deleted topics that the bucket still has. For the restore of a single topic, only those of its name.
+    pub deleted: Vec<DeletedTopic>,
 }
 
 impl Destination {
@@ -29,6 +31,7 @@ impl Destination {
         bucket: &Bucket,
         url: &str,
         mode: Mode,
+        topic: Option<&str>,
     ) -> Result<Destination, CliError> {
         let url = RemoteUrl::parse(url).map_err(|error| CliError::Usage(error.to_string()))?;
         let metadata = cluster.metadata(Some(&[])).await?;
@@ -79,7 +82,13 @@ impl Destination {
             )));
         }
         let topics = cluster.topics(None).await?.into_iter();
+        let deleted = match cluster.deleted_topics(topic).await {
+            _ if mode == Mode::Drill => Vec::new(),
+            Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => Vec::new(),
+            deleted => deleted?,
+        };
         Ok(Destination {
+            deleted,
             cluster_id,
             broker_count: brokers.len(),
             topics: topics

@@ -30,9 +30,7 @@ pub async fn cluster(bucket: &Bucket, cluster_id: &str, successor: &str) -> Resu
 
 /// Gives each partition a sound manifest of a new generation. Returns that generation, and the partitions.
 pub async fn topic(bucket: &Bucket, topic: &OldTopic) -> Result<(u64, Vec<Uploaded>), CliError> {
-    let of_manifests = topic.uploaded.iter().map(|uploaded| uploaded.writer.generation);
-    let own = topic.restored().map(|restored| restored.generation);
-    let generation = of_manifests.chain(own).max().unwrap_or(0).saturating_add(1);
+    let generation = topic.generation().saturating_add(1);
     let raised =
         stream::iter(0..topic.saved.partition_count).map(|index| raise(bucket, topic, index, generation));
     let partitions = raised.buffered(MANIFESTS_AT_ONCE).try_collect().await;

@@ -10,10 +10,13 @@
 //! | set configs, offsets and quotas, and at last the ACLs of the cluster | `settings` | the new cluster |
 //!
 //! Each step leaves alone what an earlier run has restored, so an interrupted restore can be repeated. A drill leaves out `fence`.
+//!
+//! For a topic that the cluster itself has deleted, the old cluster and the new one are the same. `deleted` has what differs.
 
 mod acls;
 mod apply;
 mod command;
+mod deleted;
 mod destination;
 mod fence;
 mod offsets;

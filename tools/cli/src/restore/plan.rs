@@ -9,12 +9,12 @@ use tiered::bucket::Bucket;
 use tiered::format::backup::{Configs, SavedRecords};
 use types::LeaderEpoch;
 
-use super::acls;
 use super::destination::Destination;
 use super::offsets::PlannedOffsets;
 use super::settings::is_of_one_broker;
 use super::source::Source;
 use super::topic::{OldTopic, TOPICS_AT_ONCE};
+use super::{acls, deleted};
 use crate::CliError;
 
 /// By default, a cluster whose groups commit offsets writes a backup every ten minutes.
@@ -110,7 +110,9 @@ impl Plan {
         order: &Order<'_>,
     ) -> Result<Plan, CliError> {
         let (scope, replication_factor) = (order.scope, order.replication_factor);
-        if !order.is_without_acls {
+        if source.is_destination {
+            deleted::check_owner(bucket, &source.cluster_id).await?;
+        } else if !order.is_without_acls {
             acls::check(cluster, &source, scope.topic()).await?;
         }
         if let Scope::Cluster { left_out, .. } = scope
@@ -122,8 +124,14 @@ impl Plan {
             )));
         }
         let old = OldTopic::find(bucket, &source, |name| scope.includes(name), order.topic_ids).await?;
+        if !source.is_destination {
+            deleted::check_not_deleted(destination, &old)?;
+        }
+        let is_gone = |topic: &OldTopic| topic.is_deleted && topic.uploaded.is_empty();
         if let Some(name) = scope.topic()
-            && old.iter().all(|topic| topic.saved.records == SavedRecords::None)
+            && old
+                .iter()
+                .all(|topic| topic.saved.records == SavedRecords::None || is_gone(topic))
         {
             return Err(CliError::Restore(format!(
                 "the bucket has no records of topic {name}: it was deleted, or was neither tiered nor compacted"
@@ -200,10 +208,16 @@ impl Plan {
         let planned: Vec<_> = planned.buffered(TOPICS_AT_ONCE).try_collect().await?;
         let taken: Vec<&String> = planned.iter().filter_map(|topic| topic.as_ref().err()).collect();
         if !taken.is_empty() {
-            return Err(CliError::Restore(format!(
-                "the new cluster already has {}, not from this backup: keep clients away, and delete it first",
-                listed("topic", &taken)
-            )));
+            let taken = listed("topic", &taken);
+            return Err(CliError::Restore(match source.is_destination {
+                true => format!(
+                    "the cluster has a new {taken}, which a client may have created: keep clients away, save its records with \
+                     `ringlog copy`, and delete it first"
+                ),
+                false => format!(
+                    "the new cluster already has {taken}, not from this backup: keep clients away, and delete it first"
+                ),
+            }));
         }
         let topics: Vec<PlannedTopic> = planned.into_iter().flatten().collect();
         let checks = stream::iter(&topics).map(|topic| topic.validate(cluster, order.mode));
@@ -247,7 +261,8 @@ impl Plan {
     /// The seconds since the old cluster's last write, if it may still run and this restore would fence it.
     pub fn recent_write_s(&self) -> Option<i64> {
         let age_ms = reactor::wall_ms().saturating_sub(self.last_write_ms?).max(0);
-        (self.mode == Mode::Real && age_ms < RECENT_MS).then_some(age_ms / 1000)
+        let fences = self.mode == Mode::Real && !self.source.is_destination;
+        (fences && age_ms < RECENT_MS).then_some(age_ms / 1000)
     }
 }
 

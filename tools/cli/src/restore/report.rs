@@ -21,6 +21,7 @@ const FAULTS_SHOWN_MAX: usize = 3;
 pub fn plan_text(plan: &Plan) -> String {
     let source = &plan.source;
     let mut lines = vec![match source.saved_ms {
+        _ if source.is_destination => format!("cluster {}, which has deleted the topic", source.cluster_id),
         Some(saved_ms) => format!(
             "cluster {}, last backup of its metadata: {}",
             source.cluster_id,
@@ -316,10 +317,11 @@ fn losses(plan: &Plan) -> Vec<String> {
         format!("the changes in a damaged backup; an earlier one is used if it can be read ({why})")
     }));
     let Some(whole) = &plan.cluster else {
-        losses.push(
-            "the offsets of groups, and the topic's ACLs: only `ringlog cluster restore` restores them"
-                .to_owned(),
-        );
+        losses.push(match plan.source.is_destination {
+            true => "the offsets of groups: they were deleted with the topic. Set them with `ringlog group reset-offsets`",
+            false => "the offsets of groups, and the topic's ACLs: only `ringlog cluster restore` restores them",
+        }
+        .to_owned());
         return losses;
     };
     if !whole.left_out.is_empty() {
@@ -373,6 +375,7 @@ fn notes(plan: &Plan) -> Vec<String> {
     let mut notes = vec![match (plan.mode, &plan.cluster) {
         (Mode::Drill, _) => "this is a drill: the bucket is only read, and the old cluster goes on. Keep its clients away from this one",
         (Mode::Real, Some(_)) => "the old cluster can never write to the bucket again; keep clients away from the new one until the restore has ended",
+        (Mode::Real, None) if plan.source.is_destination => "the topic gets a new id, and the ACLs that its name has now",
         (Mode::Real, None) => "the topic's objects belong to the new cluster from now on; the old one can never upload to them again",
     }
     .to_owned()];
@@ -398,6 +401,14 @@ fn notes(plan: &Plan) -> Vec<String> {
             "the ACLs come first, and may lock you out: create the users (`ringlog user create`), and name your own in the brokers' super.users"
                 .to_owned(),
         );
+    }
+    let kept = Vec::from_iter(plan.source.metadata.kept_topics.iter().map(|kept| &kept.folder));
+    if plan.cluster.is_some() && !kept.is_empty() {
+        notes.push(format!(
+            "deleted topics stay deleted, and `ringlog topic restore` brings one back. Only the old cluster would erase their objects: \
+             remove {} when you no longer need them",
+            listed("folder", &kept)
+        ));
     }
     let is_restored = |topic: &PlannedTopic| matches!(topic.action, Action::Keep(Some(_)));
     if plan.cluster.is_some() && plan.topics.iter().any(is_restored) {

@@ -3,12 +3,18 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use config::KEPT_PREFIX;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use tiered::bucket::{Bucket, BucketError};
 use tiered::format::TopicFolder;
-use tiered::format::backup::{self, BackupError, EndsBackup, MetadataBackup, OffsetsBackup, UploadsBackup};
-use types::LeanCollect;
+use tiered::format::backup::{
+    self, BackupError, EndsBackup, MetadataBackup, OffsetsBackup, SavedTopic, UploadsBackup,
+};
+use types::{LeanCollect, UuidText};
 
+use super::deleted;
+use super::destination::Destination;
+use super::plan::Order;
 use crate::CliError;
 use crate::output::time;
 
@@ -20,6 +26,8 @@ pub type CoordinatorBackups = BTreeMap<String, (i64, OffsetsBackup)>;
 
 pub struct Source {
     pub cluster_id: String,
+    /// The cluster restores a topic that it has deleted.
+    pub is_destination: bool,
     /// Empty if the cluster has written none.
     pub metadata: MetadataBackup,
     pub saved_ms: Option<i64>,
@@ -30,30 +38,43 @@ pub struct Source {
 }
 
 impl Source {
-    /// The cluster with the id `wanted`, or the only one that has something to restore. With a topic, only clusters that had it count.
+    /// The cluster with the id `wanted`, or the only one that has something to restore. For a single topic, only clusters that had it
+    /// count, and the destination may be one of them.
     pub async fn choose(
         bucket: &Bucket,
         wanted: Option<&str>,
-        own_id: &str,
-        topic: Option<&str>,
+        destination: &Destination,
+        order: &Order<'_>,
     ) -> Result<Source, CliError> {
-        let url = bucket.url();
-        if wanted == Some(own_id) {
+        let (url, own_id, topic) = (bucket.url(), destination.cluster_id.as_str(), order.scope.topic());
+        if wanted == Some(own_id) && topic.is_none() {
             return Err(CliError::Restore(format!(
                 "{own_id} is the id of the new cluster: a cluster can only be restored into one with another id"
             )));
         }
+        let is_wanted = |cluster_id: &str| wanted.is_none_or(|wanted| wanted == cluster_id);
         let mut found = Vec::new();
         for cluster_id in folders(bucket, "").await? {
-            if cluster_id != own_id && wanted.is_none_or(|wanted| wanted == cluster_id) {
+            if cluster_id != own_id && is_wanted(&cluster_id) {
                 found.push(Source::load(bucket, cluster_id).await?);
             }
         }
-        found.retain(|source| {
-            topic.map_or(source.saved_ms.is_some() || !source.folders.is_empty(), |topic| {
-                source.has(topic)
-            })
-        });
+        match topic {
+            None => found.retain(|source| source.saved_ms.is_some() || !source.folders.is_empty()),
+            Some(topic) => {
+                for source in &mut found {
+                    source.add_kept(topic, order.topic_ids);
+                }
+                found.retain(|source| source.has(topic));
+                if is_wanted(own_id)
+                    && let Some(own) = deleted::source(bucket, destination).await?
+                {
+                    // The cluster from which the topic once came still names its folder.
+                    found.retain(|other| other.folders_of(topic).any(|folder| !own.is_deleted(folder)));
+                    found.push(own);
+                }
+            }
+        }
         if found.len() > 1 {
             let each: Vec<String> = found.iter().map(Source::summary).collect();
             let each = each.join(", ");
@@ -63,10 +84,17 @@ impl Source {
         }
         found.pop().ok_or_else(|| {
             let cluster = wanted.map_or("other cluster".to_owned(), |id| format!("cluster {id}"));
-            let topic = topic.map_or("a backup or a topic".to_owned(), |topic| format!("a topic {topic}"));
-            CliError::Restore(format!(
-                "nothing to restore: {url} has no {cluster} with {topic}. The new cluster is {own_id}, and needs another id than the old one"
-            ))
+            let own = deleted::why_none(&destination.deleted);
+            CliError::Restore(match topic {
+                Some(topic) if is_wanted(own_id) => format!(
+                    "nothing to restore for topic {topic}: this cluster, {own_id}, {own}, and {url} has no {cluster} with it"
+                ),
+                Some(topic) => format!("nothing to restore: {url} has no {cluster} with a topic {topic}"),
+                None => format!(
+                    "nothing to restore: {url} has no {cluster} with a backup or a topic. The new cluster is {own_id}, and needs another \
+                     id than the old one"
+                ),
+            })
         })
     }
 
@@ -78,13 +106,44 @@ impl Source {
         let parent = TopicFolder::parent(&cluster_id);
         let names = folders(bucket, &parent).await?.into_iter();
         let folders = names.map(|name| TopicFolder::at(&format!("{parent}{name}")));
-        Ok(Source {
+        let mut source = Source {
             cluster_id,
+            is_destination: false,
             metadata: metadata.unwrap_or_default(),
             saved_ms,
             folders: folders.filter(|folder| folder.topic().is_some()).collect(),
             damaged,
-        })
+        };
+        source.find_kept_after_rollback();
+        Ok(source)
+    }
+
+    /// After a rollback, 0.7.0 saves the kept topics as unknown configs. Their folders would pass for those of topics that are newer than
+    /// the backup.
+    fn find_kept_after_rollback(&mut self) {
+        for configs in &mut self.metadata.configs {
+            for name in configs
+                .omitted
+                .extract_if(.., |name| name.starts_with(KEPT_PREFIX))
+            {
+                let id = name.strip_prefix(KEPT_PREFIX).and_then(UuidText::parse);
+                let mut folders = self.folders.iter();
+                let folder = folders.find(|folder| folder.topic().map(|(_, id)| id) == id);
+                self.metadata
+                    .deleted_folders
+                    .extend(folder.map(ToString::to_string));
+            }
+        }
+    }
+
+    /// A deleted topic comes back only if the operator names it: by its id, or by a name that no later topic has.
+    fn add_kept(&mut self, topic: &str, ids: &[String]) {
+        let has_later = self.has(topic);
+        let is_named = |saved: &SavedTopic| {
+            saved.name == topic && (!has_later || ids.iter().any(|id| saved.folder.ends_with(id)))
+        };
+        let named = self.metadata.kept_topics.extract_if(.., |saved| is_named(saved));
+        self.metadata.topics.extend(named);
     }
 
     /// The newest backups that `is_wanted` accepts by their coordinator and their time.
@@ -160,13 +219,37 @@ impl Source {
     }
 
     pub fn has(&self, topic: &str) -> bool {
-        let mut names = self.folders.iter().filter_map(TopicFolder::topic);
-        self.metadata.topics.iter().any(|saved| saved.name == topic) || names.any(|(name, _)| name == topic)
+        self.folders_of(topic).next().is_some()
+    }
+
+    /// The folders of the topics of this name that the backup has, or that are newer.
+    fn folders_of(&self, topic: &str) -> impl Iterator<Item = &str> {
+        let saved = self
+            .metadata
+            .topics
+            .iter()
+            .filter(move |saved| saved.name == topic);
+        let named = self
+            .folders
+            .iter()
+            .filter(move |folder| folder.topic().is_some_and(|(name, _)| name == topic));
+        let existing = named
+            .map(TopicFolder::as_str)
+            .filter(|folder| !self.is_deleted(folder));
+        saved.map(|saved| saved.folder.as_str()).chain(existing)
+    }
+
+    fn is_deleted(&self, folder: &str) -> bool {
+        self.metadata
+            .deleted_folders
+            .iter()
+            .any(|deleted| deleted == folder)
     }
 
     fn summary(&self) -> String {
         let (id, topic_count) = (&self.cluster_id, self.metadata.topics.len());
         match self.saved_ms {
+            _ if self.is_destination => format!("{id} (this cluster, which has deleted the topic)"),
             Some(saved_ms) => format!(
                 "{id} ({topic_count} topics in its backup of {})",
                 time::format(saved_ms)
@@ -242,4 +325,77 @@ async fn keys(bucket: &Bucket, prefix: &str) -> Result<Vec<String>, CliError> {
 
 fn failed(bucket: &Bucket, verb: &str, key: &str, error: &BucketError) -> CliError {
     CliError::Restore(format!("cannot {verb} {}/{key}: {error}", bucket.url()))
+}
+
+#[cfg(test)]
+mod tests {
+    use tiered::format::backup::{Configs, SavedConfigs, SavedRecords};
+    use uuid::Uuid;
+
+    use super::*;
+
+    fn topic(number: u128) -> SavedTopic {
+        SavedTopic {
+            name: "t".to_owned(),
+            folder: TopicFolder::new("c", "t", Uuid::from_u128(number)).to_string(),
+            records: SavedRecords::Tiered,
+            partition_count: 1,
+            replication_factor: 1,
+            configs: Configs::new(),
+            inherited: Configs::new(),
+        }
+    }
+
+    /// The bucket has the folder of topic 1.
+    fn source(metadata: MetadataBackup) -> Source {
+        Source {
+            cluster_id: "c".to_owned(),
+            is_destination: false,
+            metadata,
+            saved_ms: Some(0),
+            folders: vec![TopicFolder::at(&topic(1).folder)],
+            damaged: Vec::new(),
+        }
+    }
+
+    /// Breaks in production: the operator asks for a topic, and gets the deleted one of that name.
+    #[test]
+    fn a_kept_topic_yields_to_a_later_one_unless_its_id_is_named() {
+        let offered = |topics, ids: &[String]| {
+            let mut source = source(MetadataBackup {
+                topics,
+                deleted_folders: vec![topic(1).folder],
+                kept_topics: vec![topic(1)],
+                ..MetadataBackup::default()
+            });
+            source.add_kept("t", ids);
+            source.metadata.topics
+        };
+        assert_eq!(offered(vec![], &[]), [topic(1)]);
+        assert_eq!(offered(vec![topic(2)], &[]), [topic(2)]);
+        let id = UuidText(Uuid::from_u128(1)).to_string();
+        assert_eq!(offered(vec![topic(2)], &[id]), [topic(2), topic(1)]);
+    }
+
+    /// Breaks in production: the restore of a cluster that was rolled back brings back its deleted topics.
+    #[test]
+    fn a_backup_of_0_7_0_reveals_the_kept_topics() {
+        let configs = SavedConfigs {
+            resource_type: 4,
+            resource_name: String::new(),
+            values: Configs::new(),
+            omitted: vec![
+                format!("{KEPT_PREFIX}{}", UuidText(Uuid::from_u128(1))),
+                "secret".to_owned(),
+            ],
+        };
+        let mut source = source(MetadataBackup {
+            configs: vec![configs],
+            ..MetadataBackup::default()
+        });
+        assert!(source.has("t"));
+        source.find_kept_after_rollback();
+        assert!(!source.has("t"));
+        assert_eq!(source.metadata.configs[0].omitted, ["secret"]);
+    }
 }

@@ -30,6 +30,7 @@ pub struct OldTopic {
     pub saved: SavedTopic,
     /// No backup has the topic, so its configs are guessed.
     pub is_newer: bool,
+    pub is_deleted: bool,
     pub uploaded: Vec<Uploaded>,
     /// Summaries of the other topics of this name that have records, and that the operator has not chosen.
     pub namesakes: Vec<String>,
@@ -62,7 +63,10 @@ impl OldTopic {
                 true => Uploaded::all(bucket, &saved).await?,
                 false => Vec::new(),
             };
-            Ok::<_, CliError>(OldTopic::new(saved, is_newer, uploaded))
+            Ok::<_, CliError>(OldTopic {
+                is_deleted: metadata.deleted_folders.contains(&saved.folder),
+                ..OldTopic::new(saved, is_newer, uploaded)
+            })
         });
         let loaded: Vec<OldTopic> = loads.buffered(TOPICS_AT_ONCE).try_collect().await?;
         if let Some(id) = chosen_ids
@@ -130,13 +134,17 @@ impl OldTopic {
             .iter()
             .map(|partition| partition.end.0 - partition.start.0);
         format!(
-            "id {} ({} offsets, {}, last record {}, {} the backup)",
+            "id {} ({} offsets, {}, last record {}, {})",
             self.id(),
             spans.fold(0, i64::saturating_add),
             number::bytes(self.size_bytes()),
             self.last_record_ms()
                 .map_or("without a time".to_owned(), time::format),
-            if self.is_newer { "not in" } else { "in" },
+            match (self.is_deleted, self.is_newer) {
+                (true, _) => "deleted",
+                (false, true) => "not in the backup",
+                (false, false) => "in the backup",
+            },
         )
     }
 
@@ -154,6 +162,7 @@ impl OldTopic {
         OldTopic {
             saved,
             is_newer,
+            is_deleted: false,
             uploaded,
             namesakes: Vec::new(),
         }
@@ -169,6 +178,13 @@ impl OldTopic {
     /// Set if the old cluster had itself restored the topic.
     pub fn restored(&self) -> Option<Restored> {
         Restored::parse(self.saved.configs.get(RESTORED)?).ok()
+    }
+
+    /// The highest generation that the topic or its manifests have had.
+    pub fn generation(&self) -> u64 {
+        let of_manifests = self.uploaded.iter().map(|uploaded| uploaded.writer.generation);
+        let own = self.restored().map(|restored| restored.generation);
+        of_manifests.chain(own).max().unwrap_or(0)
     }
 
     /// The latest leader epoch of the old cluster that these partitions of the topic reveal.

@@ -25,7 +25,7 @@ request!(Delete => topic::Delete { topics, if_exists });
 impl Delete {
     pub fn run(self) -> Result<(), CliError> {
         self.target
-            .print(self.target.change(&self.request(), &self.confirm)?, |()| {
+            .print(self.target.change(&self.request(), &self.confirm)?, |_| {
                 String::new()
             });
         Ok(())

@@ -4,6 +4,7 @@ pub mod add_partitions;
 pub mod create;
 pub mod delete;
 pub mod delete_records;
+pub mod deleted;
 pub mod describe;
 pub mod list;
 pub mod offsets;
@@ -27,7 +28,7 @@ enum Action {
     Create(create::Create),
     /// Show partitions, leaders, replicas and changed configs of topics.
     Describe(describe::Describe),
-    /// Delete topics and their records.
+    /// Delete topics and their records. The bucket of tiered storage keeps the uploaded ones for some days.
     Delete(delete::Delete),
     /// Increase the number of partitions of a topic.
     AddPartitions(add_partitions::AddPartitions),
@@ -35,8 +36,12 @@ enum Action {
     DeleteRecords(delete_records::DeleteRecords),
     /// Show first and last offsets, or the offsets at a time.
     Offsets(offsets::Offsets),
-    /// Restore a topic of another cluster from the bucket of tiered storage.
+    /// List the deleted topics that the bucket of tiered storage still has.
+    ListDeleted(deleted::ListDeleted),
+    /// Restore a deleted topic, or a topic of another cluster, from the bucket of tiered storage.
     Restore(crate::restore::RestoreTopic),
+    /// Erase a deleted topic from the bucket now, so that it cannot be restored.
+    Purge(deleted::Purge),
 }
 
 impl Topic {
@@ -49,7 +54,9 @@ impl Topic {
             Action::AddPartitions(action) => action.run(),
             Action::DeleteRecords(action) => action.run(),
             Action::Offsets(action) => action.run(),
+            Action::ListDeleted(action) => action.run(),
             Action::Restore(action) => action.run(),
+            Action::Purge(action) => action.run(),
         }
     }
 }

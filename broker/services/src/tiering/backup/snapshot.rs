@@ -1,12 +1,11 @@
 //! Takes from a cluster image what a restore needs, and leaves out all secrets.
 
 use config::{DELETING_PREFIX, Owner, TopicConfig, is_controller_state};
-use metadata::controller::DeletedFolder;
+use metadata::controller::{DeletedFolder, KeptTopic};
 use metadata::image::{ClusterImage, ConfigMap, ConfigResource, ResourceKind, TopicImage};
 use node::Node;
-use node::remote::topic_folder;
+use node::remote::{deleted_folder, topic_folder};
 use shard::topic_config::{overrides, view};
-use tiered::format::TopicFolder;
 use tiered::format::backup::{
     Configs, MetadataBackup, SavedAcl, SavedConfigs, SavedQuota, SavedRecords, SavedTopic,
 };
@@ -43,14 +42,15 @@ pub fn of(node: &Node, image: &ClusterImage) -> MetadataBackup {
     let mut users: Vec<String> = image.scram_credentials().map(|user| user.name.clone()).collect();
     users.sort();
     users.dedup();
-    let deleted = DeletedFolder::all(image).map(|deleted| match deleted.restored {
-        Some(restored) => restored.prefix,
-        None => TopicFolder::new(&node.cluster_id, &deleted.topic, deleted.topic_id).to_string(),
-    });
+    let kept_topics = Vec::from_iter(KeptTopic::all(image).map(|kept| saved_kept_topic(node, image, &kept)));
+    let emptied =
+        DeletedFolder::all(image).map(|deleted| deleted_folder(&node.cluster_id, &deleted).to_string());
+    let deleted = emptied.chain(kept_topics.iter().map(|kept| kept.folder.clone()));
     MetadataBackup {
         next_producer_id: image.next_producer_id().0,
         topics,
         deleted_folders: deleted.collect(),
+        kept_topics,
         configs: configs
             .filter(|saved| !(saved.values.is_empty() && saved.omitted.is_empty()))
             .collect(),
@@ -80,6 +80,23 @@ fn saved_topic(node: &Node, image: &ClusterImage, topic: &TopicImage) -> SavedTo
         partition_count: i32::try_from(topic.partition_count()).unwrap_or(i32::MAX),
         replication_factor: i16::try_from(topic.replica_count_max().max(wanted_count)).unwrap_or(i16::MAX),
         configs: saved_configs(&resource, own).values,
+        inherited,
+    }
+}
+
+fn saved_kept_topic(node: &Node, image: &ClusterImage, kept: &KeptTopic) -> SavedTopic {
+    let mut inherited = retention(&view(node, image).topic(&kept.configs));
+    inherited.retain(|name, _| !kept.configs.contains_key(name));
+    SavedTopic {
+        name: kept.name.clone(),
+        folder: deleted_folder(&node.cluster_id, &kept.folder()).to_string(),
+        records: match kept.is_compacted {
+            true => SavedRecords::Compacted,
+            false => SavedRecords::Tiered,
+        },
+        partition_count: i32::try_from(kept.partition_count).unwrap_or(i32::MAX),
+        replication_factor: i16::try_from(kept.replication_factor).unwrap_or(i16::MAX),
+        configs: saved_configs(&ConfigResource::topic(&kept.name), &kept.configs).values,
         inherited,
     }
 }
@@ -141,6 +158,7 @@ mod tests {
         let others = [
             "log.retention.ms",
             "ringlog.remote.deleting.x",
+            "ringlog.remote.kept.x",
             "ringlog.mirror",
             "ringlog.mirror.state.link.old",
             "ringlog.balance.state.decommission.4",

@@ -229,3 +229,127 @@ fn partitions_added_to_a_restored_topic_begin_at_its_epoch() {
     assert_eq!(partition.leader_epoch, LeaderEpoch(70));
     assert_eq!(partition.leader_recovery, LeaderRecovery::Recovered);
 }
+
+/// All brokers keep deleted topics.
+fn keeping_cluster() -> Cluster {
+    let mut cluster = Cluster::new(0, "ringlog.remote.url=file:///old");
+    for id in 1..=2 {
+        let mut broker = with_bucket(id, 1);
+        broker.features.push(FeatureRange {
+            name: RINGLOG_FEATURE.to_owned(),
+            max_supported_version: i16::MAX,
+            ..FeatureRange::default()
+        });
+        cluster.call(Request::RegisterBroker(broker)).expect("registered");
+        cluster.unfence(id, cluster.epoch(id));
+    }
+    cluster
+}
+
+/// The names of the kept topics, and of those whose folders are to be emptied.
+fn deleted(cluster: &Cluster) -> [String; 2] {
+    let kept = Vec::from_iter(KeptTopic::all(&cluster.image).map(|kept| kept.name));
+    let ordered = Vec::from_iter(DeletedFolder::all(&cluster.image).map(|order| order.topic));
+    [kept, ordered].map(|mut names| {
+        names.sort();
+        names.join(" ")
+    })
+}
+
+/// Creates and deletes the tiered topic `t`. Returns it with its folder.
+fn kept_topic(cluster: &mut Cluster) -> (KeptTopic, String) {
+    let id = cluster.create_one(tiered("t")).expect("created").id;
+    cluster.delete(vec![named("t")]);
+    let kept = KeptTopic::all(&cluster.image).find(|kept| kept.id == id);
+    (
+        kept.expect("kept"),
+        format!("{CLUSTER}/topics/t-{}", UuidText(id)),
+    )
+}
+
+/// Breaks in production: a deletion by mistake takes the backup with it.
+#[test]
+fn only_topics_with_uploads_are_kept() {
+    let mut cluster = keeping_cluster();
+    let compacted = |name| with_config(new_topic(name, 3, 2), "cleanup.policy", Some("compact"));
+    let without_backup = with_config(compacted("n"), "ringlog.remote.backup", Some("false"));
+    let drill = with_config(tiered("d"), RESTORED, Some(&format!("drill,1,1,{FOLDER}")));
+    cluster.create(vec![
+        tiered("t"),
+        compacted("c"),
+        without_backup,
+        drill,
+        new_topic("p", 1, 1),
+    ]);
+    cluster.delete(["t", "c", "n", "d", "p"].map(named).into());
+    assert_eq!(deleted(&cluster), ["c t", "n p"]);
+    let kept = KeptTopic::all(&cluster.image)
+        .find(|kept| kept.is_compacted)
+        .expect("kept");
+    assert_eq!((kept.partition_count, kept.replication_factor), (3, 2));
+    assert_eq!(Vec::from_iter(kept.configs.keys()), ["cleanup.policy"]);
+}
+
+/// Breaks in production: the records of a restored topic are deleted, or a purged topic comes back in part.
+#[test]
+fn either_the_restore_or_the_purge_gets_the_folder() {
+    let mut cluster = keeping_cluster();
+    let (kept, folder) = kept_topic(&mut cluster);
+    cluster.create_one(restored("t", &folder)).expect("restored");
+    assert!(cluster.call(Request::PurgeTopic(kept.purge())).is_err());
+    assert_eq!(deleted(&cluster), ["", ""]);
+
+    let mut cluster = keeping_cluster();
+    let (kept, folder) = kept_topic(&mut cluster);
+    assert!(disable(&mut cluster).is_err());
+    for _request_and_repetition in 0..2 {
+        cluster.call(Request::PurgeTopic(kept.purge())).expect("purged");
+    }
+    assert!(cluster.create_one(restored("t", &folder)).is_err());
+    assert_eq!(deleted(&cluster), ["", "t"]);
+}
+
+/// Breaks in production: the expiry of the first deletion erases the topic just after the second one.
+#[test]
+fn a_second_deletion_keeps_the_folder_anew() {
+    let mut cluster = keeping_cluster();
+    let (first, folder) = kept_topic(&mut cluster);
+    let again = with_config(restored("t", &folder), REMOTE_STORAGE_ENABLE, Some("true"));
+    cluster.create_one(again).expect("restored");
+    cluster.delete(vec![named("t")]);
+    let second = KeptTopic::all(&cluster.image).next().expect("kept");
+    assert_eq!(second.id, first.id);
+    let earlier = PurgeTopic {
+        deleted_ms: second.deleted_ms - 1,
+        ..second.purge()
+    };
+    assert!(cluster.call(Request::PurgeTopic(earlier)).is_err());
+    cluster.call(Request::PurgeTopic(second.purge())).expect("purged");
+    let order = DeletedFolder::all(&cluster.image).next().expect("an order");
+    assert_eq!(order.restored.map(|restored| restored.prefix), Some(folder));
+}
+
+/// Breaks in production: a topic that was restored during a rollback loses its objects after the next upgrade.
+#[test]
+fn an_entry_whose_folder_is_in_use_orders_nothing() {
+    let mut cluster = keeping_cluster();
+    let (kept, folder) = kept_topic(&mut cluster);
+    cluster.create_one(restored("t", &folder)).expect("restored");
+    cluster.replay(&[kept.record()]);
+    cluster.call(Request::PurgeTopic(kept.purge())).expect("decided");
+    assert_eq!(deleted(&cluster), ["", ""]);
+}
+
+/// Breaks in production: a change of configs erases a backup early, or makes the brokers forget to erase it.
+#[test]
+fn users_cannot_change_the_entry_of_a_kept_topic() {
+    let mut cluster = keeping_cluster();
+    let name = format!(
+        "{}{}",
+        config::KEPT_PREFIX,
+        UuidText(kept_topic(&mut cluster).0.id)
+    );
+    assert!(cluster.alter(4, "", &[(&name, 0, Some("{}"))]).is_err());
+    assert!(cluster.alter(4, "", &[(&name, 1, None)]).is_err());
+    assert_eq!(deleted(&cluster), ["t", ""]);
+}

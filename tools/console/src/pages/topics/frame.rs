@@ -35,9 +35,10 @@ pub(super) async fn page(visit: &Visit, topic: &Topic, command: impl Display, bo
         @if let Some(link) = &link { (marks::badge(link)) " " }
         (trouble(&current, &added))
     };
+    let actions = changes::of_topic(visit, topic, link.as_deref()).await;
     Page::new(&topic.name, command, Value::Null, body)
         .summary(summary)
-        .actions(changes::of_topic(visit, topic, link.as_deref()))
+        .actions(actions)
         .tabs(tabs(visit, &topic.name))
         .live()
 }
