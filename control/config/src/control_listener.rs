@@ -212,8 +212,8 @@ mod tests {
     #[test]
     fn a_voter_needs_a_fixed_address_that_the_others_reach() {
         let can_vote = |voter: &str, more: &str| {
-            let file =
-                format!("node.id=4\nringlog.store=quorum://1@{voter}:9\nringlog.cluster.secret=s\n{more}");
+            let secret = "ringlog.cluster.secret=0123456789abcdef";
+            let file = format!("node.id=4\nringlog.store=quorum://1@{voter}:9\n{secret}\n{more}");
             start(&file).0.can_vote()
         };
         assert!(can_vote("a", "ringlog.control.listener=d:9"));
