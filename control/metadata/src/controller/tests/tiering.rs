@@ -230,6 +230,11 @@ fn partitions_added_to_a_restored_topic_begin_at_its_epoch() {
     assert_eq!(partition.leader_recovery, LeaderRecovery::Recovered);
 }
 
+fn and_config(mut topic: NewTopic, name: &str, value: &str) -> NewTopic {
+    topic.configs.push((name.to_owned(), Some(value.to_owned())));
+    topic
+}
+
 /// All brokers keep deleted topics.
 fn keeping_cluster() -> Cluster {
     let mut cluster = Cluster::new(0, "ringlog.remote.url=file:///old");
@@ -272,8 +277,8 @@ fn kept_topic(cluster: &mut Cluster) -> (KeptTopic, String) {
 fn only_topics_with_uploads_are_kept() {
     let mut cluster = keeping_cluster();
     let compacted = |name| with_config(new_topic(name, 3, 2), "cleanup.policy", Some("compact"));
-    let without_backup = with_config(compacted("n"), "ringlog.remote.backup", Some("false"));
-    let drill = with_config(tiered("d"), RESTORED, Some(&format!("drill,1,1,{FOLDER}")));
+    let without_backup = and_config(compacted("n"), "ringlog.remote.backup", "false");
+    let drill = and_config(tiered("d"), RESTORED, &format!("drill,1,1,{FOLDER}"));
     cluster.create(vec![
         tiered("t"),
         compacted("c"),
@@ -314,7 +319,7 @@ fn either_the_restore_or_the_purge_gets_the_folder() {
 fn a_second_deletion_keeps_the_folder_anew() {
     let mut cluster = keeping_cluster();
     let (first, folder) = kept_topic(&mut cluster);
-    let again = with_config(restored("t", &folder), REMOTE_STORAGE_ENABLE, Some("true"));
+    let again = and_config(restored("t", &folder), REMOTE_STORAGE_ENABLE, "true");
     cluster.create_one(again).expect("restored");
     cluster.delete(vec![named("t")]);
     let second = KeptTopic::all(&cluster.image).next().expect("kept");
