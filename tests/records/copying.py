@@ -123,6 +123,14 @@ def doubts(t, here):
         here.ringlog("copy", "few", "used", "--append")
         assert here.content("used", form="%s") == {0: [b"old", b"a", b"b"], 1: [b"c"]}
 
+    with t.case("copy checks its start in all partitions before it creates the destination, and reports each partition"):
+        assert "offset 2 of few-1, which ends at 1" in here.refusal("copy", "few", "tail", "--from", "2")
+        assert "tail" not in [topic["topic"] for topic in here.json("topic", "list")]
+        assert here.json("copy", "few", "tail", "--from", "1")["partitions"] == [
+            {"partition": 0, "records": 1, "next_offset": 2},
+            {"partition": 1, "records": 0, "next_offset": 1},
+        ]
+
     with t.case("copy tells of records that the source has deleted between two runs"):
         here.ringlog("copy", "few", "late")
         here.ringlog("produce", "few", "-p", "0", input=b"lost\nkept\n")

@@ -18,6 +18,31 @@ pub struct Start {
     pub is_resumed: bool,
 }
 
+/// Rejects an offset that the source lacks, before the destination is created. Other positions are always valid.
+pub async fn check_first_range(source: &Side<'_>, command: &CopyTopic) -> Result<(), CliError> {
+    let (Side { cluster, topic, .. }, partitions) = (source, source.topic.indexes());
+    if let Some(from @ OffsetTarget::Offset(_)) = command.from {
+        let ends = offsets(source, &partitions, OffsetSpec::Latest).await?;
+        for (partition, start) in from.offsets(cluster, topic, &partitions, COMMITTED).await? {
+            check_start(source, partition, start, ends[&partition])?;
+        }
+    }
+    if let OffsetTarget::Offset(_) = command.until {
+        command.until.ends(cluster, topic, &partitions, COMMITTED).await?;
+    }
+    Ok(())
+}
+
+fn check_start(source: &Side<'_>, partition: i32, start: i64, end: i64) -> Result<(), CliError> {
+    match start > end {
+        false => Ok(()),
+        true => Err(CliError::Copy(format!(
+            "the copy would start at offset {start} of {}-{partition}, which ends at {end}",
+            source.topic.name
+        ))),
+    }
+}
+
 /// Continues from the stored checkpoints. Partitions without one start at `--from`, with the producer's own id.
 pub async fn start(link: &Link<'_>, producer: &Producer, command: &CopyTopic) -> Result<Start, CliError> {
     let (source, destination) = (&link.source, &link.destination);
@@ -134,11 +159,7 @@ async fn fit_to_source(
     for (partition, checkpoint) in checkpoints {
         let (name, next) = (&source.topic.name, checkpoint.source_offset);
         let (first, end) = (firsts[partition], ends[partition]);
-        if next > end {
-            return Err(CliError::Copy(format!(
-                "the copy would start at offset {next} of {name}-{partition}, which ends at {end}"
-            )));
-        }
+        check_start(source, *partition, next, end)?;
         if next < first {
             output::warn(&format!(
                 "offsets {next} to {} of {name}-{partition} have been deleted, and are missing in the copy",

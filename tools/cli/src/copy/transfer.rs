@@ -9,6 +9,7 @@ use client::{AskError, FetchConfig, Producer, Reader};
 use futures_util::future::join;
 use futures_util::{StreamExt, stream};
 use reactor::Instant;
+use serde_json::{Value, json};
 
 use super::COMMITTED;
 use super::checkpoint::{ANNOUNCED_MAX, Checkpoint};
@@ -37,6 +38,8 @@ pub struct Transfer<'a> {
     knows_of_others: Cell<bool>,
     is_stopping: Cell<bool>,
     copied: Cell<Copied>,
+    /// The records of `copied`, by partition.
+    record_counts: RefCell<BTreeMap<i32, u64>>,
     /// Counts offsets of the source.
     progress: Progress,
     offsets_done: Cell<u64>,
@@ -74,6 +77,7 @@ impl<'a> Transfer<'a> {
             knows_of_others: Cell::new(knows_of_others),
             is_stopping: Cell::new(false),
             copied: Cell::default(),
+            record_counts: RefCell::default(),
             progress: Progress::start(total),
             offsets_done: Cell::new(0),
             began: reactor::now(),
@@ -101,6 +105,16 @@ impl<'a> Transfer<'a> {
     /// [`Transfer::run`] ends when it has written what it has read.
     pub fn stop(&self) {
         self.is_stopping.set(true);
+    }
+
+    /// For each partition, the records of this run, and the offset of the source at which the next run continues.
+    pub fn partitions(&self) -> Vec<Value> {
+        let (counts, checkpoints) = (self.record_counts.borrow(), self.checkpoints.borrow());
+        let result = |(partition, checkpoint): (&i32, &Checkpoint)| {
+            let records = counts.get(partition).copied().unwrap_or(0);
+            json!({"partition": partition, "records": records, "next_offset": checkpoint.source_offset})
+        };
+        checkpoints.iter().map(result).collect()
     }
 
     /// Clears the line of the progress.
@@ -207,6 +221,7 @@ impl<'a> Transfer<'a> {
                 ));
             }
             checkpoint.offset = offset.max(checkpoint.offset) + i64::from(record_count);
+            *self.record_counts.borrow_mut().entry(partition).or_default() += record_count as u64;
             let before = self.copied.get();
             self.copied.set(Copied {
                 records: before.records + record_count as u64,
