@@ -170,5 +170,16 @@ mod tests {
             Vec::from_iter(journals.read.into_keys()),
             [temp.path().to_owned(), dir]
         );
+        assert!(!journals.has_failed);
+    }
+
+    /// Breaks in production: a script saves a dump that lacks the last acknowledged records, and then deletes the directory.
+    #[test]
+    fn an_unreadable_journal_is_a_failure() {
+        let temp = tempfile::tempdir().unwrap();
+        disk::write_atomic(&temp.path().join("ringlog-journal"), b"not a directory").unwrap();
+        let mut journals = Journals::default();
+        journals.read_beside(&temp.path().join("t-0"));
+        assert!(journals.has_failed);
     }
 }
