@@ -222,13 +222,12 @@ impl<'a> Decoder<'a> {
     /// Returns the levels of the JSON.
     fn bytes(&mut self, bytes: &[u8], logical: Option<Logical>) -> usize {
         match logical {
-            Some(Logical::Decimal(decimal)) => {
-                let number = decimal.print(bytes);
-                let levels = usize::from(number.is_none());
-                self.out
-                    .push_str(&number.unwrap_or_else(|| format!("{bytes:?}").replace(' ', "")));
-                return levels;
-            }
+            Some(Logical::Decimal(decimal)) => match decimal.print(bytes) {
+                Some(number) => self.out.push_str(&number),
+                None => return self.byte_array(bytes),
+            },
+            // The encoder refuses such a string.
+            Some(Logical::Binary) if logical::resembles_text(bytes) => return self.byte_array(bytes),
             Some(Logical::Uuid) => {
                 write_string(&logical::print_uuid(bytes).unwrap_or_default(), &mut self.out)
             }
@@ -245,6 +244,12 @@ impl<'a> Decoder<'a> {
             }
         }
         0
+    }
+
+    /// Returns the levels of the JSON.
+    fn byte_array(&mut self, bytes: &[u8]) -> usize {
+        self.out.push_str(&format!("{bytes:?}").replace(' ', ""));
+        1
     }
 
     fn index(&mut self, count: usize, noun: &str) -> Result<usize, String> {

@@ -114,6 +114,11 @@ impl Temporal {
     }
 }
 
+/// The counts and lengths in a [`Logical::Binary`] are small numbers, and so control characters. "12.5" and "P1Y2M3DT4H5M" have none.
+pub(super) fn resembles_text(bytes: &[u8]) -> bool {
+    !bytes.iter().any(|byte| char::from(*byte).is_control())
+}
+
 pub(super) fn print_uuid(bytes: &[u8]) -> Option<String> {
     Some(SchemaKey::Guid(bytes.try_into().ok()?).to_string())
 }

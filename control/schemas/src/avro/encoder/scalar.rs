@@ -46,12 +46,7 @@ impl Encoder<'_> {
                 let double = finite.or_else(|| value.as_str().and_then(not_finite));
                 self.out.extend(double.ok_or_else(invalid)?.to_le_bytes());
             }
-            (Kind::String, Value::String(text)) => {
-                if matches!(logical, Some(Logical::Uuid)) && logical::parse_uuid(text).is_none() {
-                    return Err(invalid());
-                }
-                self.sized(text.as_bytes());
-            }
+            (Kind::String, Value::String(text)) => self.sized(text.as_bytes()),
             (Kind::Enum(_, symbols), Value::String(symbol)) => {
                 let unknown = || {
                     format!(
@@ -109,21 +104,27 @@ impl Encoder<'_> {
 
 /// A logical type takes only the forms that the decoder prints for it. Any text is also a string of bytes, so "N/A" would be an amount.
 fn bytes(value: &Value, logical: Option<Logical>) -> Option<Vec<u8>> {
-    let latin1 = |text: &str| {
+    let latin1 = |text: &str| -> Option<Vec<u8>> {
         text.chars()
             .map(|character| u8::try_from(character).ok())
             .collect()
     };
+    let numbers = || -> Option<Vec<u8>> {
+        let items = value.as_array()?.iter();
+        items
+            .map(|byte| byte.as_number()?.as_str().parse().ok())
+            .collect()
+    };
     match (value, logical) {
         (Value::Number(number), Some(Logical::Decimal(decimal))) => decimal.parse(number),
-        (Value::Array(bytes), Some(Logical::Decimal(decimal))) => bytes
-            .iter()
-            .map(|byte| byte.as_number()?.as_str().parse().ok())
-            .collect::<Option<Vec<u8>>>()
-            .filter(|bytes| decimal.print(bytes).is_none()),
+        (Value::Array(_), Some(Logical::Decimal(decimal))) => {
+            numbers().filter(|bytes| decimal.print(bytes).is_none())
+        }
+        (Value::Array(_), Some(Logical::Binary)) => numbers().filter(|bytes| logical::resembles_text(bytes)),
         (Value::String(text), Some(Logical::Uuid)) => logical::parse_uuid(text),
-        // Their counts and lengths are small numbers, and so control characters. "12.5" and "P1Y2M3DT4H5M" have none.
-        (Value::String(text), Some(Logical::Binary)) if text.contains(char::is_control) => latin1(text),
+        (Value::String(text), Some(Logical::Binary)) => {
+            latin1(text).filter(|bytes| !logical::resembles_text(bytes))
+        }
         (Value::String(text), None) => latin1(text),
         _ => None,
     }

@@ -54,6 +54,9 @@ fn values_are_decoded_and_encoded_to_the_same_bytes() {
         (TIMESTAMP, b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", "-9223372036854775808"),
         (UUID_BYTES, &[0xab; 16], "'abababab-abab-abab-abab-abababababab'"),
         (UUID_TEXT, b"\x48ABABABAB-abab-abab-abab-abababababab", "'ABABABAB-abab-abab-abab-abababababab'"),
+        (UUID_TEXT, b"\x400123456789abcdef0123456789abcdef", "'0123456789abcdef0123456789abcdef'"),
+        (BIG_DECIMAL, b"\x0412", "[49,50]"),
+        (BIG_DECIMAL, b"\x00", "[]"),
         (BIG_DECIMAL, b"\x06\x02}\x02", r"'\u0002}\u0002'"),
     ];
     for (text, bytes, value) in values {
@@ -170,7 +173,6 @@ fn a_logical_type_takes_no_value_that_it_would_change() {
         (BIG_DECIMAL, &["'12.5'", "''", "12.5"]),
         (DURATION, &["'P1Y2M3DT4H5M'"]),
         (UUID_BYTES, &["'0123456789abcdef'"]),
-        (UUID_TEXT, &["'N/A'", "''"]),
         (DATE, &["'2024-01-31T00:00:00+02:00'", "'2024-01-31T12:00'"]),
         (TIME, &["'1200'", "'12:00:00-05:00'", "'2024-01-31T12:00:00'"]),
         (LOCAL_TIMESTAMP, &["'2024-01-31T12:00+02:00'", "'2024-01-31T12:00Z'", "'2024-01-31T12:00[Europe/Oslo]'"]),
