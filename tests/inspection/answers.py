@@ -81,7 +81,10 @@ def replication_factor(t, admin):
         change = "reassign --topic backlog --sample 0 --execute --json --replication-factor"
         before = admin.json("topic offsets backlog")
         for factor in [3, 2]:
-            assert json.loads(admin.text(change, factor).splitlines()[-1]) == {"partitions": 3, "state": "done"}
+            answer = json.loads(admin.text(change, factor).splitlines()[-1])
+            answer["results"].sort(key=lambda result: result["partition"])
+            results = [{"topic": "backlog", "partition": index, "state": "done", "error": None} for index in range(3)]
+            assert answer == {"partitions": 3, "state": "done", "results": results}, answer
             wait_until(lambda factor=factor: [(brokers[0], len(set(brokers))) for brokers in replicas()] == [(1, factor), (2, factor), (3, factor)],
                        f"{factor} replicas")
         assert admin.json("topic offsets backlog") == before
