@@ -2,6 +2,7 @@
 
 import json
 
+from contract_cases import sealed
 from restore_tools import COMPACTED, SMALL, TIERED, same, started
 from suite import wait_until
 
@@ -69,6 +70,13 @@ def restores(t, tools):
         assert "damaged:" in tools.restore(topic="orders")[1]
         same(tools.read("orders"), records, "orders")
         place.verify()
+
+    with t.case("a deleted topic that another cluster has taken over comes back only on request"):
+        tools.run("topic", "delete", "profiles")
+        place.put(place.manifest_key("profiles"), sealed(place.manifest("profiles"), 9))
+        assert "another cluster may be using them" in tools.refusal(topic="profiles")
+        tools.restore(f"--from-cluster={tools.cluster_id()}", topic="profiles")
+        same(tools.read("profiles"), written["profiles"], "profiles")
 
 
 def namesakes(t, broker, tools):

@@ -132,6 +132,11 @@ impl Restore {
         let destination = Destination::check(cluster, bucket, &self.url, order.mode, scope.topic()).await?;
         let source = Source::choose(bucket, self.from_cluster.as_deref(), &destination, &order).await?;
         let plan = Plan::make(cluster, bucket, &destination, source, &order).await?;
+        if plan.source.is_destination && self.from_cluster.is_none() {
+            for topic in &plan.topics {
+                deleted::check_not_taken(&topic.old, &destination.cluster_id)?;
+            }
+        }
         Ok((plan, destination))
     }
 

@@ -87,6 +87,19 @@ pub async fn check_owner(bucket: &Bucket, cluster_id: &str) -> Result<(), CliErr
     }
 }
 
+/// Timeline of the loss otherwise: a topic moves to another cluster by a restore, and is deleted here. Undoing the deletion fences the
+/// topic that is in use there, and the retention here deletes its objects. A repair that was interrupted leaves the same manifests.
+pub fn check_not_taken(topic: &OldTopic, cluster_id: &str) -> Result<(), CliError> {
+    match topic.generation() > topic.restored().map_or(0, |restored| restored.generation) {
+        true => Err(CliError::Restore(format!(
+            "a restore has taken over the objects of the deleted topic {}, and another cluster may be using them. To take them back, \
+             add --from-cluster={cluster_id}: the topic there can then never upload again, and loses the records that expire here",
+            topic.saved.name
+        ))),
+        false => Ok(()),
+    }
+}
+
 /// Another cluster's backup must not undo a deletion in the destination, nor give the topic its older configs.
 pub fn check_not_deleted(destination: &Destination, topics: &[OldTopic]) -> Result<(), CliError> {
     let is_wanted = |deleted: &&DeletedTopic| topics.iter().any(|topic| topic.saved.folder == deleted.folder);
