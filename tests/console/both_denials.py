@@ -22,14 +22,20 @@ def denials(shell):
 
 
 def await_repeats_of_application(desk):
-    """The brokers have then counted the repeats of ten seconds."""
+    """The brokers have then counted the repeats of ten seconds: those of the reads, but not those of the descriptions."""
     node = desk.cluster[1]
     with Wire((node.host, int(node.secured.split(":")[1]))) as wire:
         wire.call(SASL_HANDSHAKE, 1, string("PLAIN"))
         assert code(wire.call(SASL_AUTHENTICATE, 0, plain(USER, USER))) == 0
         for _ in range(4):
             wire.call(METADATA, 1, metadata_body("payroll"))
-    wait_until(lambda: sum(event["times"] for event in denials(desk.shell) if event["resource"] == "payroll") == 4, "all repeats", every=1)
+            wire.fetch("payroll", 0, 0, max_wait_ms=0)
+
+    def times(api):
+        return sum(event["times"] for event in denials(desk.shell) if (event["resource"], event["api"]) == ("payroll", api))
+
+    wait_until(lambda: times("Fetch") == 4, "all repeats", every=1)
+    assert times("Metadata") == 1
 
 
 def run(t, desk):

@@ -18,8 +18,8 @@ pub const AUDIT: &str = "ringlog::audit";
 /// Different denials, and different failed authentications, that a shard remembers. A guess: more than one misconfigured
 /// application causes.
 const DENIALS_MAX: usize = 100;
-/// An open page of the console, or a command with `--watch`, asks the same every few seconds.
-const WATCHING_WINDOW: Duration = Duration::from_secs(3600);
+/// Consoles and exporters show what their user may see, and ask again for the rest every few seconds.
+const DESCRIPTIONS_WINDOW: Duration = Duration::from_secs(3600);
 /// A guess: more than the clients of a shard use in ten seconds. They take some megabytes.
 const ALLOWED_MAX: usize = 10_000;
 /// Longer client ids are shortened in the log.
@@ -90,7 +90,7 @@ pub struct Audit {
     trail: Rc<AuditTrail>,
     selected: Rc<Cell<AuditedEvents>>,
     denied: Rc<Repetitions<Operation>>,
-    denied_to_watchers: Rc<Repetitions<Operation>>,
+    denied_descriptions: Rc<Repetitions<Operation>>,
     allowed: Rc<Repetitions<Operation>>,
     failed_authentications: Rc<Repetitions<FailedAuthentication>>,
     commits: Rc<Repetitions<(ConnectionId, Operation)>>,
@@ -135,7 +135,7 @@ impl Audit {
         Audit {
             commits: Repetitions::new(ALLOWED_MAX, commit),
             denied: Repetitions::new(DENIALS_MAX, denied.clone()),
-            denied_to_watchers: Repetitions::with_window(WATCHING_WINDOW, DENIALS_MAX, denied),
+            denied_descriptions: Repetitions::with_window(DESCRIPTIONS_WINDOW, DENIALS_MAX, denied),
             allowed: Repetitions::new(ALLOWED_MAX, allowed),
             failed_authentications: Repetitions::new(DENIALS_MAX, failed_authentication),
             trail,
@@ -156,16 +156,11 @@ impl Audit {
         &self.trail
     }
 
+    /// Descriptions beyond the limit share the short window, so that an hour's worth of them hides no new one.
     pub fn denied(&self, access: &Access<'_>) {
-        self.denied.add(Operation::of(access));
-    }
-
-    /// A denial of the console or of a command. They show what the user may see, and ask again for the rest at each update.
-    /// Any client can claim to be one of them, so this only delays the count of repeated descriptions, and omits nothing.
-    pub(super) fn denied_to_tool(&self, access: &Access<'_>) {
         let operation = Operation::of(access);
-        match access.is_description() && self.denied_to_watchers.has_room_for(&operation) {
-            true => self.denied_to_watchers.add(operation),
+        match access.is_description() && self.denied_descriptions.has_room_for(&operation) {
+            true => self.denied_descriptions.add(operation),
             false => self.denied.add(operation),
         }
     }
@@ -194,7 +189,7 @@ impl Audit {
     /// Adds all repetitions that nobody has been told of.
     pub fn end_windows(&self) {
         self.denied.end_window();
-        self.denied_to_watchers.end_window();
+        self.denied_descriptions.end_window();
         self.allowed.end_window();
         self.failed_authentications.end_window();
         self.commits.end_window();
@@ -325,9 +320,9 @@ mod tests {
         });
     }
 
-    /// Breaks in production: an open page buries real denials in the audit trail, or a client hides its own behind a tool's name.
+    /// Breaks in production: an open page buries real denials in the audit trail, or many descriptions hide a new denial.
     #[test]
-    fn only_the_repeated_descriptions_of_tools_are_counted_later() {
+    fn only_repeated_descriptions_are_counted_later() {
         run(async {
             let audit = Audit::new(1);
             audit.select(AuditedEvents {
@@ -339,12 +334,12 @@ mod tests {
                 let access = Access {
                     principal: &principal,
                     host: [10, 0, 0, 1].into(),
-                    client_id: "ringlog-console",
+                    client_id: "dashboard",
                     operation,
                     resource: (ResourceType::Topic, resource),
                     api: "Metadata",
                 };
-                (0..3).for_each(|_| audit.denied_to_tool(&access));
+                (0..3).for_each(|_| audit.denied(&access));
             };
             deny_thrice(AclOperation::Read, "read");
             (0..DENIALS_MAX).for_each(|at| deny_thrice(AclOperation::Describe, &format!("watched-{at}")));

@@ -20,10 +20,7 @@ impl Requester<'_> {
     pub fn denied(&self, operation: AclOperation, resource_type: ResourceType, name: &str) -> ErrorCode {
         let client_id = self.connection.client_id.borrow();
         let denied = self.access(&client_id, operation, (resource_type, name));
-        match self.connection.is_ringlog() {
-            true => self.audit.denied_to_tool(&denied),
-            false => self.audit.denied(&denied),
-        }
+        self.audit.denied(&denied);
         resource_type.denial()
     }
 
