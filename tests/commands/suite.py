@@ -100,7 +100,7 @@ OTHERS |= {"transaction describe", "transaction abort", "token create", "token l
 # It needs the result of a run: see tests/records.
 OTHERS |= {"bench report"}
 # Commands that need a bucket: see tests/tiered.
-OTHERS |= {"topic restore", "cluster restore", "cluster upload"}
+OTHERS |= {"topic list-deleted", "topic restore", "topic purge", "cluster restore", "cluster upload"}
 # Commands that need a second cluster: see mirrors.py.
 OTHERS |= {f"mirror {verb}" for verb in ["check", "create", "alter", "pause", "resume", "promote", "failover", "delete"]}
 # See tests/mirror.
