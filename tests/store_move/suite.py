@@ -8,7 +8,7 @@ import re
 import subprocess
 import sys
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager, nullcontext
 from pathlib import Path
 
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ["released", "store_move"]]
@@ -22,6 +22,7 @@ from broker import RINGLOG
 from certificates import Certificates
 from cluster import STEADY
 from moving import SECRET, TESTS, Moving
+from shell import Shell
 from suite import command, wait_until
 
 RELEASE = TESTS / "released/a2acb65c"
@@ -58,6 +59,18 @@ class Ledger:
         return longest
 
 
+@contextmanager
+def watched_health(cluster):
+    """A client that has connected before the move to a quorum must learn its voters."""
+    with Shell(cluster.bootstrap).started("cluster health --watch --interval 500ms --json") as (_, said):
+        def verdicts():
+            return [line for line in said() if line.startswith('{"')]
+
+        wait_until(verdicts, "the first verdict")
+        yield
+        wait_until(lambda: '"unanswered"' not in verdicts()[-1], "a verdict that knows the voters")
+
+
 def move(t, cluster, ledger, to, with_kill=False):
     kind = to.split(":")[0]
     for node in cluster.nodes:
@@ -69,19 +82,20 @@ def move(t, cluster, ledger, to, with_kill=False):
     controller = cluster[cluster.controller()]
     ends = controller.output().count("the metadata log has ended")
     words = [RINGLOG, "cluster", "move-store", "--bootstrap", cluster.bootstrap]
-    with subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL) as moving:
+    with watched_health(cluster) if kind == "quorum" else nullcontext():
+        with subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL) as moving:
+            if with_kill:
+                while controller.output().count("the metadata log has ended") == ends:
+                    assert not moving.poll(), "the command has failed"
+                controller.kill()
+            t.note(f"to {kind}: transactions paused for {ledger.longest_pause(moving):.1f} s")
         if with_kill:
-            while controller.output().count("the metadata log has ended") == ends:
-                assert not moving.poll(), "the command has failed"
-            controller.kill()
-        t.note(f"to {kind}: transactions paused for {ledger.longest_pause(moving):.1f} s")
-    if with_kill:
-        controller.start()
-        cluster.run("cluster", "move-store")
-    assert with_kill or moving.returncode == 0
-    cluster.await_store(kind)
-    cluster.url = to
-    ledger.await_transactions()
+            controller.start()
+            cluster.run("cluster", "move-store")
+        assert with_kill or moving.returncode == 0
+        cluster.await_store(kind)
+        cluster.url = to
+        ledger.await_transactions()
 
 
 def of_cluster(t, cleanup):

@@ -463,6 +463,12 @@ impl Cluster {
         answer
     }
 
+    /// A connection keeps the APIs that its broker offered at first. The next request makes a new one, which learns the present ones.
+    pub(crate) fn forget_connections_without<R: Request>(&self) {
+        let mut connections = self.connections.borrow_mut();
+        connections.retain(|_, kept| kept.versions().contains_key(&R::KEY));
+    }
+
     /// For a client that lives long: learns which brokers have come and gone, as a new client does when it connects.
     #[reactor::boxed(?Send)]
     pub async fn refresh(&self) -> Result<(), AskError> {

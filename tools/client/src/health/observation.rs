@@ -138,6 +138,10 @@ async fn observe_now(cluster: &Cluster) -> Result<Observation, AskError> {
     seen.stand_in = control.as_ref().and_then(|control| control.stand_in);
     seen.store = control.as_ref().and_then(|control| control.store.clone());
     seen.metadata_log = metadata_log(control);
+    if seen.store.as_deref() == Some("quorum") {
+        // A connection from before the move out of etcd or ZooKeeper.
+        cluster.forget_connections_without::<DescribeQuorumRequest>();
+    }
     seen.ask_quorum(cluster).await?;
     seen.ask_ringlog(cluster).await;
     if seen.metadata_log != MetadataLog::Unknown {
