@@ -275,7 +275,6 @@ fn random_layout(random: &mut Random) -> Layout {
     }
 }
 
-/// The sum of squared deviations over all brokers.
 /// Breaks in production: the console calls a cluster uneven, and its plan has nothing to move.
 #[test]
 fn a_layout_is_uneven_exactly_if_its_plan_has_moves() {
@@ -308,6 +307,7 @@ fn a_layout_is_uneven_exactly_if_its_plan_has_moves() {
     }
 }
 
+/// The sum of squared deviations over all brokers.
 fn unevenness(loads: &BTreeMap<i32, Load>) -> f64 {
     let all = loads.values();
     let mean = all.clone().map(|load| load.bytes).sum::<f64>() / loads.len() as f64;
