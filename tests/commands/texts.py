@@ -59,6 +59,12 @@ def names(t, target):
             said = "".join(command([RINGLOG, "group", *words, *target], check=False)[1:])
             assert ESCAPED in said and "\x1b" not in said and "\nINVENTED" not in said, (words, said)
 
+    with t.case("a group with a blank at its end differs from its twin"):
+        command([RINGLOG, "group", "reset-offsets", "twin ", "--topic", "coloured", "--to-earliest", *target])
+        for words in [["list"], ["describe", "twin "], ["delete", "twin "]]:
+            said = command([RINGLOG, "group", *words, *target])[1]
+            assert r"twin\u{20}" in said, (words, said)
+
     with t.case("a terminal gets a record with escapes, and a pipe gets its bytes"):
         consume = [RINGLOG, "consume", "coloured", "--to-end", *target]
         assert Terminal(consume).end() == (0, "\\u{1b}[31mred\n")

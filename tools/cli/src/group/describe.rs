@@ -3,6 +3,7 @@
 use clap::Args;
 use client::GroupType;
 use operations::group::{Described, members, topology};
+use types::printable;
 
 use super::explanation;
 use super::selection::Selection;
@@ -57,7 +58,7 @@ impl Describe {
 
     fn text(&self, described: &Described) -> String {
         let group = &described.found;
-        let mut text = format!("group {}  state {}", group.id, group.state);
+        let mut text = format!("group {}  state {}", printable::name(&group.id), group.state);
         if matches!(group.kind, GroupType::Share | GroupType::Streams) {
             text.push_str(&format!("  type {}", group.kind.name()));
         }

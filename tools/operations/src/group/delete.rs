@@ -41,7 +41,7 @@ impl Delete {
             let obsolete = Obsolete::find(Some(group), &group.id, self.delete_all_internal_topics, &[])?;
             let mut outcome = cluster.delete_group(&group.id).await;
             if outcome.is_ok() {
-                (cluster.report)(&format!("deleted group {}", group.id));
+                (cluster.report)(&format!("deleted {}", listed("group", &[&group.id])));
                 deleted.push(group.id.clone());
                 outcome = obsolete.delete(cluster, &mut topics).await;
             }

@@ -10,7 +10,7 @@ use crate::link::Link;
 pub fn title(id: &str) -> String {
     match id.trim().is_empty() {
         true => format!("\"{id}\""),
-        false => id.to_owned(),
+        false => types::printable::name(id).into_owned(),
     }
 }
 
