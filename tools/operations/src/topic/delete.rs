@@ -36,8 +36,8 @@ impl Delete {
                 Err(error) if self.if_exists && error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {}
                 Err(error) if deleted.is_empty() => return Err(error.into()),
                 Err(error) => {
-                    let (done, cause) = (format!("it deleted {}", listed("topic", &deleted)), error.into());
-                    return Err(Error::Partly { done, cause });
+                    let done = format!("deleted {}", listed("topic", &deleted));
+                    return Err(Error::after(&[done], error));
                 }
                 Ok(()) => {
                     (cluster.report)(&format!("deleted topic {topic}"));
