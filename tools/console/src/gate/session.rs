@@ -143,6 +143,11 @@ impl Requests {
         self.running_count.get()
     }
 
+    /// Orders from the longest unused to those with a running request.
+    pub fn recency(&self) -> (bool, Instant) {
+        (self.running_count() > 0, self.ended.get())
+    }
+
     pub fn idle(&self) -> Duration {
         match self.running_count() {
             0 => reactor::now().saturating_since(self.ended.get()),

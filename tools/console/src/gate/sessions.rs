@@ -110,7 +110,7 @@ fn displaced(all: &[Rc<Session>], newcomer: Owner<'_>) -> Option<usize> {
         .iter()
         .enumerate()
         .filter(|(_, session)| counts[&session.owner()] == most);
-    let least_used = candidates.max_by_key(|(_, session)| session.requests.idle());
+    let least_used = candidates.min_by_key(|(_, session)| session.requests.recency());
     least_used.map(|(index, _)| index)
 }
 
