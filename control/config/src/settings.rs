@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
-use super::admin::{ADMIN_LISTENER, ADMIN_PROTOCOL};
 use super::access_properties;
+use super::admin::{ADMIN_LISTENER, ADMIN_PROTOCOL};
 use super::bitnami::Bitnami;
 use super::broker::FirstUser;
 use super::control_tls::ControlTls;
