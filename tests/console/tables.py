@@ -32,4 +32,4 @@ def json_of(page):
 
 def assert_done(page, text):
     """Waits for the page that follows a change."""
-    expect(page.locator(".banner.good")).to_contain_text(text)
+    expect(page.locator(".banner.good:not(.offer)")).to_contain_text(text)
